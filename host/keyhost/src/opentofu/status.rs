@@ -1,4 +1,17 @@
-//! Reports how a state in its backend is encrypted.
+//! Reports how a state in its backend is encrypted, and how that differs from the configuration.
+//!
+//! keyhost has `tofu` read the state, and sees which method decrypts it and which metadata the key
+//! providers stored. Each difference is one of [`Status::problems`]. There are three kinds:
+//!
+//! - The state's own, such as a fallback key or other *readers* (those who can decrypt it).
+//! - Entries of a team's key file that need an outdated KMS key version.
+//! - Settings that would accept a forged state. These come last.
+//!
+//! A rekey fixes only the first kind, so [`Status::needs_rekey`] counts every problem that is not
+//! of the other two.
+//!
+//! A *generation* is one version of a team key's secret. A *drill* (`--recovery-identity`) tests
+//! only that the offline recovery key decrypts the state.
 
 pub(super) mod own_block;
 
@@ -26,6 +39,7 @@ use super::server::key_check::own_command::review_inputs;
 use super::server::key_check::proof::Proof;
 use super::state_resolution::neighbour;
 use super::state_resolution::passed_over::PassedOver;
+use super::state_resolution::resolver::Unit;
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::class::Class;
@@ -76,15 +90,16 @@ pub struct Status {
     /// contains.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub team: Option<TeamStatus>,
-    /// How many entries at the end of `problems` are caused by fallback settings, which `rekey`
-    /// does not fix.
+    /// How many entries at the end of `problems` are caused by fallback settings or by the module's
+    /// own `encryption` block, which `rekey` does not fix.
     #[doc(hidden)]
     #[serde(skip)]
     pub fallback_problems: usize,
     /// Whether a fallback or another configuration decrypted the state.
     #[serde(skip)]
     pub(crate) has_other_key: bool,
-    /// Whether the state is a [neighbour's](neighbour), and has no sign of keyhost's key.
+    /// Whether the state has no sign of keyhost's key, and belongs to a [neighbour]: a module in
+    /// the repository that does not use keyhost.
     #[serde(skip)]
     pub(crate) is_foreign: bool,
     /// Whether a write would change the state's readers or context.
@@ -145,31 +160,7 @@ impl Module<'_> {
         let mut status = self.compare(workspace, &session)?;
         let providers = session.providers();
 
-        let proof = status.proof(providers);
-        let variable = review_inputs(self, providers, workspace, proof)?;
-        if !matches!(proof, Proof::Absent | Proof::Confirms) {
-            status.instead_of_rekey = PassedOver::find(providers, unit.site.source()).advice();
-        }
-        if status.encrypted
-            && status.method.is_none()
-            && !providers.config.has_target(&TargetName::State)
-        {
-            status.instead_of_rekey = Some(RESTORE_STATE_BLOCK.to_owned());
-        }
-        if status.is_foreign {
-            status.instead_of_rekey = Some(neighbour::advice(unit.site.source()));
-        }
-        // The state was compared with the variable's key, which says nothing about the configured one.
-        if status.exists
-            && !self.runner.encryption.is_drill
-            && let Err(error) = overridden::check(providers)
-        {
-            status.problems.push(error.explain().summary().to_owned());
-            status.instead_of_rekey = Some(overridden::UNSET.to_owned());
-        }
-        if status.instead_of_rekey.is_none() {
-            status.instead_of_rekey = variable.map(|name| before_rekey(providers, name));
-        }
+        self.review_rekey(workspace, &unit, providers, &mut status)?;
 
         let decision = providers.decide(&TargetName::State)?;
         status.lacks_guard = providers.config.is_strict()
@@ -177,38 +168,8 @@ impl Module<'_> {
             && !self.is_neighbour()
             && !is_guarded(&unit.site.working);
 
-        let address = decision.team;
-        // The secret may have been unlocked for another environment, earlier in this command.
-        if let Some(team) = &address
-            && status.team.is_some()
-            && status.method.is_some()
-            && !providers.has_recovery_identity()
-            && let Err(error) = require_own_access(providers, team)
-        {
-            status.problems.push(error.to_string());
-        }
-
-        // This comes after the unlock, which may have obtained a KMS's credentials.
-        if let Some(address) = &address
-            && let Some(team) = &mut status.team
-        {
-            let loaded = Team::load(providers, address)?;
-            team.member_versions = member_versions(&loaded, providers, &self.runner.key_versions);
-            let problems = team
-                .member_versions
-                .iter()
-                .filter_map(MemberVersion::problem);
-            status.problems.extend(problems);
-        }
-
-        // A drill must work with nothing but the recovery key, so the key file need not load.
-        if self.runner.encryption.is_drill
-            && status.method.is_some()
-            && let Some(address) = &address
-            && let Ok(team) = Team::load(providers, address)
-            && status.readers.generation != Some(team.file.contents.current().reference)
-        {
-            status.outdated_generation = Some(other_generation(&team, &status.readers));
+        if let Some(team) = &decision.team {
+            self.review_team(providers, team, &mut status)?;
         }
 
         // Report forgeable fallbacks even if the workspace has no state, because an attacker could
@@ -225,7 +186,91 @@ impl Module<'_> {
         Ok(status)
     }
 
-    /// Like `status`, but does not report fallbacks that would accept a forged state.
+    /// Sets [`Status::instead_of_rekey`] if the usual advice, a rekey, would fail or could give the
+    /// state the wrong key. Also warns if the user's own `tofu` would select another key.
+    fn review_rekey(
+        &self,
+        workspace: &str,
+        unit: &Unit,
+        providers: &KeyProviders<'_>,
+        status: &mut Status,
+    ) -> Result<()> {
+        let module = unit.site.source();
+        let proof = status.proof(providers);
+        // A variable that selects the key, and may have another environment's value.
+        let doubtful_variable = review_inputs(self, providers, workspace, proof)?;
+
+        // A nearer `keyhost.hcl` or key file, which this command passes over, may be meant for the
+        // state. That does not matter if there is no state, or it has the configured key.
+        let passed_over = match proof {
+            Proof::Absent | Proof::Confirms => None,
+            _ => PassedOver::find(providers, module).advice(),
+        };
+
+        // Only the first advice that applies is given.
+        status.instead_of_rekey = if status.exists
+            && !self.runner.encryption.is_drill
+            && let Err(error) = overridden::check(providers)
+        {
+            // The state was compared with a key from `TF_ENCRYPTION`, which says nothing about the
+            // configured one.
+            status.problems.push(error.explain().summary().to_owned());
+            Some(overridden::UNSET.to_owned())
+        } else if status.is_foreign {
+            // With keyhost's key, the state could not be read in its own directory.
+            Some(neighbour::advice(module))
+        } else if status.is_undecryptable() && !providers.config.has_target(&TargetName::State) {
+            // The configuration has lost its `state` block, without which no rekey can succeed.
+            Some(RESTORE_STATE_BLOCK.to_owned())
+        } else {
+            passed_over.or_else(|| doubtful_variable.map(|name| before_rekey(providers, name)))
+        };
+        Ok(())
+    }
+
+    /// Adds the findings about the configured team key, whose block is at `address`.
+    fn review_team(
+        &self,
+        providers: &KeyProviders<'_>,
+        address: &Address,
+        status: &mut Status,
+    ) -> Result<()> {
+        let is_decrypted = status.method.is_some();
+
+        // Decrypting does not prove that this user can unlock the key file. Its secret may have
+        // been unlocked for another environment, earlier in this command.
+        if status.team.is_some()
+            && is_decrypted
+            && !providers.has_recovery_identity()
+            && let Err(error) = require_own_access(providers, address)
+        {
+            status.problems.push(error.to_string());
+        }
+
+        // This comes after the unlock, which may have obtained a KMS's credentials.
+        if let Some(team) = &mut status.team {
+            let loaded = Team::load(providers, address)?;
+            team.member_versions = member_versions(&loaded, providers, &self.runner.key_versions);
+            let problems = team
+                .member_versions
+                .iter()
+                .filter_map(MemberVersion::problem);
+            status.problems.extend(problems);
+        }
+
+        // A drill must work with nothing but the recovery key, so the key file need not load.
+        if self.runner.encryption.is_drill
+            && is_decrypted
+            && let Ok(team) = Team::load(providers, address)
+            && status.readers.generation != Some(team.file.contents.current().reference)
+        {
+            status.outdated_generation = Some(other_generation(&team, &status.readers));
+        }
+        Ok(())
+    }
+
+    /// Reads a state and compares it with the configured key. This is the first step of
+    /// [`Module::status`], and all that `team retire` needs.
     pub(crate) fn compare(&self, workspace: &str, session: &Session) -> Result<Status> {
         let (mut status, read) = self.examine(workspace)?;
         if !status.exists {
@@ -244,7 +289,8 @@ impl Module<'_> {
         }
 
         let decision = session.providers().decide(&TargetName::State)?;
-        if status.encrypted == decision.writer().is_plaintext() {
+        let should_be_encrypted = !decision.writer().is_plaintext();
+        if status.encrypted != should_be_encrypted {
             let problem = if status.encrypted {
                 "the configuration leaves states unencrypted"
             } else {
@@ -262,15 +308,17 @@ impl Module<'_> {
             status.problems.push(problem.to_string());
         }
 
-        if let Some((method, false)) = &read.method {
+        if let Some((method, is_primary)) = &read.method
+            && !is_primary
+        {
             status
                 .problems
                 .push(format!("only the fallback {method} decrypts it"));
         }
 
-        if (status.method.is_some() || !status.readers.recipients.is_empty())
-            && let Some(address) = decision.writer().own_provider()
-        {
+        // A list of recipients shows how the readers differ even if this user cannot decrypt.
+        let is_comparable = status.method.is_some() || !status.readers.recipients.is_empty();
+        if is_comparable && let Some(address) = decision.writer().own_provider() {
             Self::compare_metadata(session.providers(), address, &read.stored, &mut status)?;
         }
         Ok(status)
@@ -310,8 +358,10 @@ impl Module<'_> {
         Ok(())
     }
 
+    /// Has `tofu` read a state. One that is missing, unencrypted or undecryptable is no error.
     fn examine(&self, workspace: &str) -> Result<(Status, Observed)> {
         let location = self.location(workspace);
+        // `tofu init` may have read the state already.
         if let Some(read) = self.take_first_read(workspace) {
             return Ok((Status::of_existing(&read, location), read));
         }
@@ -333,7 +383,9 @@ impl Module<'_> {
     }
 }
 
-/// `working` is where `tofu` runs, so a guard that Terragrunt copies or generates counts.
+/// Whether a guard file or the module's own `encryption` block keeps plain `tofu` from writing
+/// plaintext. `working` is where `tofu` runs, so a guard that Terragrunt copies or generates
+/// counts.
 fn is_guarded(working: &Path) -> bool {
     guard::is_active(working)
         || guard::own_method(&Outline::read(working, &Inputs::default())).is_some()
@@ -378,7 +430,10 @@ impl Status {
             readers: Readers::of(&read.stored),
             problems: Vec::from_iter(read.failure.clone()),
             location,
-            has_other_key: matches!(read.method, Some((_, false))),
+            has_other_key: read
+                .method
+                .as_ref()
+                .is_some_and(|(_, is_primary)| !is_primary),
             ..Self::default()
         }
     }
@@ -388,7 +443,12 @@ impl Status {
     /// configuration.
     #[doc(hidden)]
     pub fn is_only_undecryptable(&self) -> bool {
-        self.encrypted && self.method.is_none() && self.problems.len() == 1
+        self.is_undecryptable() && self.problems.len() == 1
+    }
+
+    /// If this holds, the first of `problems` says why no method decrypts the state.
+    fn is_undecryptable(&self) -> bool {
+        self.encrypted && self.method.is_none()
     }
 
     /// Whether some of `problems` are the state's own, rather than those of its key file's entries
@@ -410,9 +470,10 @@ impl Status {
         self.team.as_ref().is_some_and(|team| team.is_retired)
     }
 
-    /// What the state shows about the configured key.
+    /// What the state shows about whether the configured key is the right one for it.
     fn proof(&self, providers: &KeyProviders<'_>) -> Proof {
-        let has_own_key = self.is_retired() || self.method.is_some() && !self.has_other_key;
+        // keyhost refuses to decrypt a retired generation, but it belongs to the configured key.
+        let has_own_key = self.is_retired() || (self.method.is_some() && !self.has_other_key);
         if !self.exists {
             Proof::Absent
         } else if !has_own_key {
@@ -438,6 +499,7 @@ impl Status {
         }
     }
 
+    /// Sets [`Status::team`], if the key file of `team` has the state's generation.
     fn add_team(&mut self, team: &Team, is_strict: bool) {
         let contents = &team.file.contents;
         let Some(reference) = self.readers.generation else {

@@ -1,7 +1,13 @@
-//! Compares a module's own `encryption` block with the keys of its configuration.
+//! Finds an `encryption` block in a module that would accept data from outside the team.
 //!
-//! Plain `tofu` follows the committed block, so a stale one keeps accepting what the configuration
-//! no longer does.
+//! A team key also authenticates: only a member can write a state that it decrypts. But `tofu`
+//! follows the module's own `encryption` block, which may be older than `keyhost.hcl`. Such a
+//! *stale* block keeps accepting what the configuration no longer does, such as unencrypted states.
+//!
+//! So each method of each *target* in the block (`state`, `plan` or a remote state) must be one
+//! that the configuration accepts for that target. A configured fallback through which outsiders
+//! could write is *forgeable*, and does not count, because `team retire --remove-fallbacks` would
+//! delete it from the configuration and leave it in the block.
 
 use keyhost_config::inputs::Inputs;
 use keyhost_config::module::GUARD_FILE;
@@ -27,21 +33,7 @@ pub(crate) fn problem(agent: &Agent, unit: &Unit) -> Option<Message> {
     }
 
     let outline = Outline::read(&unit.site.working, &Inputs::default());
-    let mut targets = outline.targets.clone();
-    let state = methods_of(&outline, &TargetName::State);
-    if state.is_some_and(|methods| methods.first() != Some(&OwnMethod::Undeclared)) {
-        let module = Survey::of_module(&unit.site.working, agent.environment());
-        targets.extend(missing_targets(&outline, &module, unit));
-    } else {
-        // The module runs under `exec`, so its block is not a generated one. As in the
-        // configuration, the first method of a remote state is then the user's choice.
-        for (name, methods) in &mut targets {
-            if matches!(name, TargetName::Remote(_)) && !methods.is_empty() {
-                methods.remove(0);
-            }
-        }
-    }
-
+    let targets = targets_to_check(agent, unit, &outline);
     let (name, _) = targets
         .iter()
         .find(|(name, methods)| is_stale(session.providers(), name, methods))?;
@@ -51,8 +43,9 @@ pub(crate) fn problem(agent: &Agent, unit: &Unit) -> Option<Message> {
         fallbacks::data_of(name),
         help = "delete that block, or regenerate it with `keyhost init --print hcl`"
     );
+    // `tofu` runs in Terragrunt's copy of the module.
     if unit.site.working != unit.site.source() {
-        // The advice spares the rest of the copy, which may hold a local state.
+        // The advice names single files, because the rest of the copy may hold a local state.
         let files = files_with_encryption(&unit.site.working);
         for path in files.iter().filter(|path| !path.ends_with(GUARD_FILE)) {
             problem = problem.help(format!(
@@ -64,10 +57,38 @@ pub(crate) fn problem(agent: &Agent, unit: &Unit) -> Option<Message> {
     Some(problem)
 }
 
+/// The targets of the module's block, each with the methods that the configuration must accept.
+fn targets_to_check(
+    agent: &Agent,
+    unit: &Unit,
+    outline: &Outline,
+) -> Vec<(TargetName, Vec<OwnMethod>)> {
+    let mut targets = outline.targets.clone();
+
+    // A block that declares the state's method works with plain `tofu`, so nothing supplies the
+    // targets that it omits.
+    let state = methods_of(outline, &TargetName::State);
+    if state.is_some_and(|methods| methods.first() != Some(&OwnMethod::Undeclared)) {
+        let module = Survey::of_module(&unit.site.working, agent.environment());
+        targets.extend(missing_targets(outline, &module, unit));
+        return targets;
+    }
+
+    // Any other block relies on the `TF_ENCRYPTION` of `keyhost exec`, so keyhost did not generate
+    // it. As in the configuration, the first method of a remote state is then the user's choice.
+    for (name, methods) in &mut targets {
+        if matches!(name, TargetName::Remote(_)) && !methods.is_empty() {
+            methods.remove(0);
+        }
+    }
+    targets
+}
+
+/// Whether one of a target's `methods` accepts more than the configuration does.
 fn is_stale(providers: &KeyProviders<'_>, name: &TargetName, methods: &[OwnMethod]) -> bool {
     !methods.iter().all(|method| {
         // keyhost cannot judge a key that the configuration lacks. Another module's state may need
-        // one, but not as a fallback.
+        // one, so a remote state may have it if it equals the first of `methods`.
         let may_be_foreign =
             matches!(name, TargetName::Remote(_)) && Some(method) == methods.first();
         is_accepted(providers, name, method).unwrap_or(may_be_foreign)
@@ -79,18 +100,21 @@ fn methods_of<'a>(outline: &'a Outline, name: &TargetName) -> Option<&'a [OwnMet
     Some(methods.as_slice())
 }
 
-/// The data for which the block has no target, with the methods that `tofu` uses instead.
+/// The data for which the block has no target, with the methods that `tofu` uses instead. A plan is
+/// then unencrypted. A remote state that the module may read gets the `default` target's methods.
+/// The default can be listed twice, which only repeats its check.
 fn missing_targets(
     outline: &Outline,
     module: &Survey,
     unit: &Unit,
 ) -> Vec<(TargetName, Vec<OwnMethod>)> {
+    // The empty name stands for the `default` block of `remote_state_data_sources`.
     let default = TargetName::Remote(String::new());
     let unencrypted = [OwnMethod::Unencrypted];
     let remote = methods_of(outline, &default).unwrap_or(&unencrypted);
 
     // A named target does not cover the instances of its data source, so any data source needs the
-    // default.
+    // default. A child module may have data sources too.
     let needs_default = module.has_children || !module.sources.is_empty();
 
     unit.loaded
@@ -110,15 +134,15 @@ fn missing_targets(
         .collect()
 }
 
-/// Whether a method of the block reads only what the configuration is meant to read, or `None` if
-/// its key is not in the configuration. Forgeable fallbacks do not count, because they are about to
-/// be removed.
+/// Whether the configuration accepts a method of the block for the target `name`, other than as a
+/// forgeable fallback. `None` if it lacks the method's key, or its own target is invalid.
 fn is_accepted(
     providers: &KeyProviders<'_>,
     name: &TargetName,
     method: &OwnMethod,
 ) -> Option<bool> {
     let provider = match method {
+        // The block only names the method, and `TF_ENCRYPTION` has to declare it.
         OwnMethod::Undeclared => return Some(true),
         OwnMethod::Unencrypted => None,
         OwnMethod::Keyhost(text) => {
@@ -133,6 +157,8 @@ fn is_accepted(
         _ => return None,
     };
 
+    // The block encrypts this target even if the configuration has no block for it. `needs_key`
+    // then compares its key with those for states.
     let circumstances = Circumstances {
         needs_key: provider.is_some(),
         ..Circumstances::default()
