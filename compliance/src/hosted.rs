@@ -4,9 +4,10 @@
 //! as `Host…`. Unlike in production, redaction is off, because the checks must see what a component
 //! leaks. All secrets are made up.
 //!
-//! Each call goes through [`call`], which first clears this thread's record of the last one: its
-//! log, the secrets that it saw, and whether its request was rejected. A check must therefore read
-//! those on the same thread, before its next call.
+//! Calls go through [`call`], which first clears this thread's record of the last one: its log, the
+//! secrets that it saw, and whether its request was rejected. A check must therefore read those on
+//! the same thread, before its next call. The exception is [`HostedKms`], which clears only the
+//! log.
 
 mod calls;
 mod ephemeral;
@@ -66,7 +67,7 @@ pub(crate) struct HostedComponent {
     descriptor: Result<HostDescriptor, Failure>,
     /// A cache of recently derived keys, which all checks of the component share.
     derived: DerivedKeys,
-    /// Set by [`Self::with_exchanges`]. It then handles every call for a key.
+    /// Set by [`Self::with_exchanges`]. It then handles `build`, `decide` and `provide`.
     kms: Option<HostedKms>,
     /// Observes the component's HTTP requests, and may respond to them.
     pub(crate) service: Arc<Service>,

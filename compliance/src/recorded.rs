@@ -146,7 +146,7 @@ pub(crate) struct Leases {
     pub(crate) suffix: String,
     pub(crate) settings: Settings,
     pub(crate) origin: BlockOrigin,
-    /// One for each [`Sequence`] that ran. The first has no renewal.
+    /// At most one for each [`Sequence`]. The first has no renewal.
     pub(crate) cycles: Vec<Cycle>,
     /// Why a lease could not be opened.
     pub(crate) failure: Option<Failure>,

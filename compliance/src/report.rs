@@ -326,7 +326,7 @@ fn suites(verdicts: &[Verdict]) -> Vec<&'static str> {
 }
 
 /// What the formats show besides the verdicts. A caller may render verdicts without having a
-/// [`Report`], so each list is indexed like the verdicts, and may be empty.
+/// [`Report`], so each list except `flags` is indexed like the verdicts, and may be empty.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Details {

@@ -26,8 +26,8 @@ use crate::mutex::lock;
 use crate::simulation::{self, Script};
 use crate::untrusted::truncate;
 
-/// The time at which a component's clock starts if the suite controls it, in seconds since the Unix
-/// epoch. Published examples depend on it.
+/// The time at which the suite starts the clock of a simulated service or an offline lease, in
+/// seconds since the Unix epoch. Published examples depend on it.
 pub(crate) const START: u64 = 1_800_000_000;
 
 // The sandbox reports these on the thread that called the component, so parallel calls do not mix
@@ -98,7 +98,7 @@ pub(crate) enum Variation {
     FailsOnceAfter(u64, Outage),
     /// Like `LosesAfter`, but only one response is lost.
     LosesOnceAfter(u64, Outage),
-    /// Every request succeeds as usual, but fields of the responses are replaced.
+    /// There is no outage, but fields of the responses are replaced.
     Edited(Box<Edit>),
 }
 

@@ -511,7 +511,8 @@ impl Search<'_> {
         {
             let mut values = self.found.values(attribute);
             if values.len() > 2 {
-                // Keep the first two, which are the case file's, and the last, the most unusual.
+                // Keep the first two and the last. The case file's values come first, and the most
+                // unusual ones last.
                 values.drain(2..values.len() - 1);
             } else {
                 let current = self.found.trials[base].block.value(attribute);

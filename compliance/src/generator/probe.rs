@@ -76,8 +76,8 @@ pub(crate) struct Probe<'a> {
 pub(crate) struct Response {
     /// A digest of what a user depends on: the key, the requests, the token or the lease.
     pub(crate) effect: Digest,
-    /// A digest of the rest: the metadata, the log and error messages. It shows that an attribute
-    /// without an effect is at least not ignored.
+    /// A digest of the rest: the metadata, the log and error messages. A difference in it shows
+    /// that an attribute without an effect is at least not ignored.
     pub(crate) remarks: Digest,
     /// The new key of a key provider. `None` for other kinds, and if the provider cannot finish
     /// without a response from its service that the probe cannot supply.

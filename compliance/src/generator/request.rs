@@ -180,7 +180,8 @@ impl ObservedRequest {
         kept.count() >= self.each_segment().filter(|own| *own == segment).count()
     }
 
-    /// Whether a value is in the URL, or is the whole of a part, even of the expected key ID.
+    /// Whether a value is a segment of the URL, is in the URL and has a `/`, or is the whole of a
+    /// part, even of the expected key ID.
     pub(crate) fn has(&self, value: &str) -> bool {
         let is_segment = self.segments().contains(value);
         let spans_segments = value.contains('/') && self.url.contains(value);

@@ -47,7 +47,8 @@ enum Origin {
     Registry {
         /// Includes the signer, whose public key is given as text and not as a path.
         source: ComponentSource,
-        /// The signer's path, resolved: in two directories, the same text names different files.
+        /// The signer's `trusted_root`, resolved, because the same relative path names different
+        /// files in two directories.
         trusted_root: Option<PathBuf>,
     },
     File(PathBuf),
@@ -216,8 +217,9 @@ impl Harness {
         harness
     }
 
-    /// Whether the component makes requests that its examples cannot answer. A run without checks
-    /// finds that out by loading it. This harness must have no mock, or the answer is always no.
+    /// Whether the component imports HTTP, and has no examples that can stand in for its service. A
+    /// run without checks finds that out by loading it. This harness must have no mock, or the
+    /// answer is always no.
     fn needs_mock(&self, path: &Path) -> bool {
         self.clone().with_checks(Vec::new()).test(path).needs_mock
     }

@@ -230,7 +230,7 @@ impl Transport for SimulatedTransport<'_> {
         let Self { server, settings } = self;
         let (status, body) = server(url, body.expose()).map_err(Error::Transport)?;
 
-        // The host checks that a response repeats no credential. The block's secrets stand for
+        // The host checks that a wrap response repeats no credential. The block's secrets stand for
         // those.
         let credentials = settings
             .secrets

@@ -104,7 +104,7 @@ impl Recipe {
     /// `info`), which say what a key is for.
     ///
     /// The checks need this distinction because an attribute may select another key through a
-    /// label, but a provider must always read existing data with the stored parameters.
+    /// label, but a provider must take the parameters of existing data from its metadata.
     pub(crate) fn differs_in_parameters(&self, other: &Self) -> bool {
         let own = self.outline();
         let others = other.outline();

@@ -217,8 +217,8 @@ fn classify_configuration(probe: &Probe<'_>, error: &Error) -> Refusal {
         // The component's description is malformed, which no value excuses.
         (Error::Violation(Rule::Description, _), refusal) => refusal,
         // These rules tie both requests to one key. A bad value can break them, but so can a
-        // component that applies an attribute to only one request. The checks tell the two apart by
-        // whether every other value of the attribute is `Unpaired`.
+        // component that applies an attribute to only one request. The checks blame the component
+        // if no second value of the attribute works.
         (Error::Violation(Rule::Urls | Rule::FixedFields | Rule::KeyId, _), refusal) => {
             Refusal::Unpaired(refusal.to_string())
         }
