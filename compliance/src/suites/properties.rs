@@ -1,5 +1,13 @@
 //! The `generated/*` checks. They test properties on blocks that the suite generates, so that a
 //! mistake is found even if the author wrote no case for it.
+//!
+//! This file lists the checks, and has what they share. [`Exploration`] generates the blocks from
+//! those of the author's case file, and a [`Probe`] runs them without contacting any service. A
+//! check reports *findings*, which fail the component, and *notes*, which do not.
+//!
+//! Some behavior looks like a mistake but may be intended, such as an attribute that selects
+//! another key. The author then *declares* it, as in `selects_key = ["info"]` under `[declared]`.
+//! [`Generated::apply_declarations`] has the rule.
 
 mod changed_block;
 mod ciphertext;
@@ -14,7 +22,8 @@ use std::collections::BTreeSet;
 use crate::case::Declaration;
 use crate::check::{Check, CheckResult, Finding, Gap, Requirement, not_applicable};
 use crate::context::Context;
-use crate::generator::{Budget, Exploration, Probe, TrialBlock};
+use crate::generator::{Budget, Exploration, Probe, Trial, TrialBlock};
+use crate::mutate::shape;
 use crate::skip::Skip;
 use crate::subject::Kind;
 
@@ -74,26 +83,32 @@ pub(super) const CHECKS: &[Check] = &[
 /// The maximum number of different failing blocks that a check reports.
 const MAXIMUM_EXAMPLES: usize = 3;
 
-/// The budget for making one failing block smaller.
-const SHRINKING: u64 = 60;
+/// The budget for making one failing block smaller, in cheap calls of the component.
+const SHRINKING_BUDGET: u64 = 60;
 
 /// A component and the blocks that were generated for it.
 pub(crate) struct Generated<'a> {
     pub(crate) context: &'a Context<'a>,
     pub(crate) probe: &'a Probe<'a>,
     pub(crate) blocks: &'a Exploration,
+    /// The *main block*, from which most others were generated. It is the case file's first working
+    /// block, normally that of `[provide]`, `[helper]` or `[ephemeral]`.
+    pub(crate) main: &'a Trial,
 }
 
-/// Behavior that may be intended, and that a version 2 case file must therefore declare.
-struct Observation {
+/// A finding about behavior that may be intended, which a declaration therefore excuses.
+struct DeclarableFinding {
     declaration: Declaration,
     /// The attribute or field to declare.
     name: String,
     finding: Finding,
 }
 
+/// Runs a check, or skips it if no block can be generated.
 fn with_blocks(context: &Context<'_>, check: fn(&Generated<'_>) -> CheckResult) -> CheckResult {
     context.cases()?;
+    // A caller of the library may supply its own `Subject` instead of using `Harness`. A probe
+    // needs the component in the suite's own sandbox.
     if !context.is_hosted() {
         return not_applicable("only `Harness` generates blocks");
     }
@@ -109,13 +124,13 @@ fn with_blocks(context: &Context<'_>, check: fn(&Generated<'_>) -> CheckResult) 
 }
 
 /// The end of a finding's expected result that offers a declaration.
-fn alternative(declaration: Declaration, name: &str) -> String {
+fn offer_declaration(declaration: Declaration, name: &str) -> String {
     let list = declaration.name();
     format!(", or \"{name}\" in `{list}` under [declared] if this is intended")
 }
 
 /// The first few of some attributes, and how many more there are.
-fn listed(names: &BTreeSet<String>) -> String {
+fn list_names(names: &BTreeSet<String>) -> String {
     const SHOWN: usize = 5;
 
     let shown: Vec<_> = names
@@ -130,6 +145,12 @@ fn listed(names: &BTreeSet<String>) -> String {
     text
 }
 
+/// The fields of some metadata and their types, without any of their values.
+fn metadata_format(metadata: &str) -> BTreeSet<String> {
+    let has_tags = false;
+    shape(metadata, has_tags)
+}
+
 impl<'a> Generated<'a> {
     /// Generates blocks on the first call. Returns `None` if no block of the case file works.
     pub(crate) fn of(context: &'a Context<'a>) -> Option<Self> {
@@ -138,16 +159,19 @@ impl<'a> Generated<'a> {
             .recorded
             .exploration
             .get_or_init(|| Exploration::new(probe, context.valid_blocks(), &context.text()));
-        blocks.bases().next()?;
+        let main = blocks.bases().next()?;
 
         Some(Self {
             context,
             probe,
             blocks,
+            main,
         })
     }
 
-    /// Fails if another check has to report why no block can encrypt.
+    /// Skips the check if no block gives a key that may encrypt, which another check, such as
+    /// `provide/may-encrypt`, reports. A network component is exempt, because it usually gets no
+    /// key without its service.
     fn require_key(&self) -> Result<(), Skip> {
         let has_key = self
             .blocks
@@ -160,9 +184,11 @@ impl<'a> Generated<'a> {
         Ok(())
     }
 
-    /// Whether a key provider reports the failure of its request by trapping, in every valid case.
-    /// Such a provider passed before the suite could generate blocks for it. So it fails only for a
-    /// mistake, and not for a similar trap or a missing declaration.
+    /// Whether a key provider traps instead of returning an error when its request fails, even for
+    /// the case file's own blocks. Offline, every request fails.
+    ///
+    /// Such a provider may still be correct. So its traps on generated blocks and its missing
+    /// declarations are only notes, while any other mistake fails it as usual.
     fn traps_on_failure(&self) -> bool {
         self.blocks.bases().all(|base| {
             base.result
@@ -171,9 +197,9 @@ impl<'a> Generated<'a> {
         })
     }
 
-    /// Reduces failing blocks to a few small ones that fail for different attributes. `problem`
-    /// describes how a block fails, if it does.
-    pub(super) fn smallest(
+    /// Reduces failing blocks, each with its problem, to a few small ones that are worth reporting.
+    /// `problem` runs a block again, and describes how it fails, if it does.
+    pub(super) fn smallest_failures(
         &self,
         mut failures: Vec<(TrialBlock, String)>,
         problem: impl Fn(&TrialBlock) -> Option<String> + Sync,
@@ -182,6 +208,8 @@ impl<'a> Generated<'a> {
 
         let mut examples: Vec<(TrialBlock, String)> = Vec::new();
         for (block, text) in failures {
+            // A block that sets all attributes of an earlier example may fail for the same reason.
+            // So an example that has only the required attributes stands for every other failure.
             let is_known = examples
                 .iter()
                 .any(|(example, _)| example.names().all(|name| block.get(name).is_some()));
@@ -200,14 +228,16 @@ impl<'a> Generated<'a> {
         mut text: String,
         problem: impl Fn(&TrialBlock) -> Option<String> + Sync,
     ) -> (TrialBlock, String) {
-        let budget = Budget::new(self.probe, SHRINKING);
+        let budget = Budget::new(self.probe, SHRINKING_BUDGET);
         for attribute in &self.probe.descriptor.attributes {
             let smaller = block.with(attribute, None);
             if attribute.required || smaller == block {
                 continue;
             }
 
-            if let Some(other) = budget.map([&smaller], &problem).pop().flatten() {
+            // `map` runs nothing once the budget is spent.
+            let result = budget.map([&smaller], &problem).pop();
+            if let Some(other) = result.flatten() {
                 block = smaller;
                 text = other;
             }
@@ -225,18 +255,17 @@ impl<'a> Generated<'a> {
         Finding::of_block(&self.probe.hcl(block), expected, actual)
     }
 
-    /// The attributes in which a block differs from the case file's main block, as HCL.
+    /// The attributes in which a block differs from the main block, as HCL.
     fn differences(&self, block: &TrialBlock) -> Vec<String> {
-        self.blocks
-            .bases()
-            .take(1)
-            .flat_map(|main| block.differences(&main.block, &self.probe.attributes))
+        block
+            .differences(&self.main.block, &self.probe.attributes)
+            .into_iter()
             .map(|attribute| block.assignment(attribute))
             .collect()
     }
 
     /// Describes a block in a few words.
-    pub(super) fn changes(&self, block: &TrialBlock) -> String {
+    pub(super) fn describe(&self, block: &TrialBlock) -> String {
         let changed = self.differences(block);
         if changed.is_empty() {
             "the main block".to_owned()
@@ -245,15 +274,17 @@ impl<'a> Generated<'a> {
         }
     }
 
-    /// Drops the observations that the case file declares. The others are findings with a version 2
-    /// case file, and notes with version 1 or if the provider [traps](Self::traps_on_failure).
-    fn settle(&self, observations: Vec<Observation>) -> Vec<Finding> {
+    /// Returns the findings that the case file could declare, but does not.
+    ///
+    /// They become notes instead if the case file has version 1, which has no declarations, or if
+    /// the provider [traps on failure](Self::traps_on_failure).
+    fn apply_declarations(&self, declarable: Vec<DeclarableFinding>) -> Vec<Finding> {
         let mut findings = Vec::new();
-        for Observation {
+        for DeclarableFinding {
             declaration,
             name,
             mut finding,
-        } in observations
+        } in declarable
         {
             if self.context.declares(declaration, &name) {
                 continue;
@@ -263,7 +294,7 @@ impl<'a> Generated<'a> {
                 continue;
             }
 
-            finding.expected += &alternative(declaration, &name);
+            finding.expected += &offer_declaration(declaration, &name);
             findings.push(finding);
         }
 

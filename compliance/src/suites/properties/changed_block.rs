@@ -1,4 +1,21 @@
-//! Encrypts under one block and decrypts under another, as a user does who edits an attribute.
+//! `generated/changed-block`: encrypts under one block and decrypts under another, as a user does
+//! who edits an attribute.
+//!
+//! If an edit changes how the data is read, its [`Cause`] decides the verdict, and the map of
+//! [`Changes`] that records it:
+//!
+//! | Example | Map | Verdict |
+//! |---|---|---|
+//! | Old data is read with the new `iterations` | `lost` | Always a finding |
+//! | Another `key_name` selects another key | `selecting` | Must be declared in `selects_key` |
+//! | The request goes to another host | `rerouting` | A note, unless declared |
+//!
+//! The edits are between blocks that the suite has generated. A *base* is a working block from
+//! which others were derived, and the first is the *main block*. A *family* is a working block,
+//! followed by others that differ from it in only one attribute.
+//!
+//! These edits run offline, so a request to a service stands for the key that it would return.
+//! [`with_mock`] also tries edits against the *mock*, a test server that the user may supply.
 
 mod with_mock;
 
@@ -6,29 +23,32 @@ use std::collections::BTreeSet;
 
 use keyhost_policy::descriptor::Attribute;
 
-use super::{Generated, Observation, listed};
+use super::{DeclarableFinding, Generated, list_names, metadata_format};
 use crate::case::Declaration;
 use crate::check::{CheckResult, Finding, completed, not_applicable};
 use crate::context::Context;
 use crate::generator::{Budget, KeySource, Refusal, Trial, TrialBlock};
-use crate::mutate::shape;
 use crate::recorded::Changes;
 use crate::subject::Kind;
 
+/// The budget for all offline edits, in cheap calls of the component.
 const BUDGET: u64 = 1_500;
 
-/// The maximum number of values of an attribute that are tried in one block.
+/// The maximum number of values of an attribute that are tried in one family.
 const MAXIMUM_VALUES: usize = 8;
 
 /// The maximum number of formats of stored metadata that are read under other blocks.
 const MAXIMUM_FORMATS: usize = 4;
+
+/// How many values of each attribute are tried with each of those formats.
+const VALUES_PER_FORMAT: usize = 3;
 
 const UNREADABLE: &str = "makes existing data unreadable";
 
 const EXPECTED: &str = "the key that encrypted the data";
 
 /// Metadata of the case file, with its block and key.
-struct Stored {
+struct StoredData {
     block: TrialBlock,
     metadata: String,
     key: KeySource,
@@ -40,7 +60,8 @@ struct Edit<'a> {
     metadata: Option<&'a str>,
     key: &'a KeySource,
     after: TrialBlock,
-    /// The key that `after` gives to new data, if the data has the format that is written today.
+    /// The key that `after` gives to new data. `None` if it gives none, or if `metadata` has
+    /// another format than the component writes.
     next_key: Option<&'a KeySource>,
 }
 
@@ -59,6 +80,7 @@ impl<'a> Edit<'a> {
         }
     }
 
+    /// Returns `None` if `before` gives no key that may encrypt, or if `after` does not work.
     fn between(before: &'a Trial, after: &'a Trial) -> Option<Self> {
         let written = before.written()?;
         let next = after.result.as_ref().ok()?;
@@ -78,7 +100,7 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     let context = generated.context;
     let changes = changes_of_blocks(generated);
     if !changes.unfinished.is_empty() {
-        let names = listed(&changes.unfinished);
+        let names = list_names(&changes.unfinished);
         context.note(&format!(
             "not covered: the run is bounded, and left out changes of {names}"
         ));
@@ -87,41 +109,27 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
         return not_applicable("no attribute can change");
     }
 
-    let observations = changes.selecting.iter().map(|(name, finding)| Observation {
-        declaration: Declaration::SelectsKey,
-        name: name.clone(),
-        finding: with_advice(generated, changes, name, finding),
-    });
+    let declarable = changes
+        .selecting
+        .iter()
+        .map(|(name, finding)| DeclarableFinding {
+            declaration: Declaration::SelectsKey,
+            name: name.clone(),
+            finding: with_advice(generated, changes, name, finding),
+        });
     let mut findings: Vec<_> = changes.lost.values().cloned().collect();
-    findings.extend(generated.settle(observations.collect()));
+    findings.extend(generated.apply_declarations(declarable.collect()));
 
-    for (name, finding) in changes.rerouting.iter().chain(&changes.selecting_with_mock) {
-        let is_reported = changes.selecting.contains_key(name) || changes.lost.contains_key(name);
-        // Every such provider has an address, and its author can do nothing about that.
-        let is_inevitable =
-            generated.probe.is_network_key_provider() && is_address(generated, name);
-        if !is_reported && !is_inevitable && !context.declares(Declaration::SelectsKey, name) {
-            context.note(&finding.actual);
-        }
-    }
-
-    // A network component may use an attribute only in a later request.
-    if !generated.probe.uses_network() {
-        for name in &changes.tested {
-            if context.declares(Declaration::SelectsKey, name) && !changes.affects_reading(name) {
-                findings.push(Finding::new(
-                    format!("`{name}`, which is declared in `selects_key`"),
-                    "another key or unwrap request for another value",
-                    "the same one for every value",
-                ));
-            }
-        }
-    }
-
+    note_possible_losses(generated, changes);
+    findings.extend(untrue_declarations(generated, changes));
     completed(findings, format!("{} changes", changes.count))
 }
 
-/// Offline, an attribute that names a user looks like one that names a secret.
+/// Adds the other remedy for a network provider. Offline, an attribute that names a user looks like
+/// one that names a secret, but the mock can show that a second user gets the same key.
+///
+/// That advice is no use if the mock has already judged another value, or if the attribute holds
+/// the mock's address.
 fn with_advice(
     generated: &Generated<'_>,
     changes: &Changes,
@@ -131,7 +139,7 @@ fn with_advice(
     let mut finding = finding.clone();
     if generated.probe.is_network_key_provider()
         && !changes.accepted_by_mock.contains_key(name)
-        && !names_mock(generated, name)
+        && !contains_mock_address(generated, name)
     {
         finding.expected +=
             &format!(", or a valid case with a second identity if `{name}` only says who logs in");
@@ -139,30 +147,56 @@ fn with_advice(
     finding
 }
 
-/// Whether the attribute has the mock's address in the main block.
-fn names_mock(generated: &Generated<'_>, name: &str) -> bool {
-    let url = &generated.context.service.url;
-    generated
-        .blocks
-        .bases()
-        .next()
-        .and_then(|main| main.block.get(name))
-        .is_some_and(|value| value.to_string().contains(url))
+/// Notes the edits that change only a request's route, or that gave another key only with the mock.
+fn note_possible_losses(generated: &Generated<'_>, changes: &Changes) {
+    let context = generated.context;
+    for (name, finding) in changes.rerouting.iter().chain(&changes.selecting_with_mock) {
+        let is_reported = changes.selecting.contains_key(name) || changes.lost.contains_key(name);
+        // Every network provider has an address, and its author can do nothing about that.
+        let is_inevitable =
+            generated.probe.is_network_key_provider() && is_mock_address(generated, name);
+        if !is_reported && !is_inevitable && !context.declares(Declaration::SelectsKey, name) {
+            context.note(&finding.actual);
+        }
+    }
 }
 
-/// Reads data after each attribute has changed. The result is computed once.
+/// Finds the attributes in `selects_key` whose edits all ran, and all read the same key.
+fn untrue_declarations(generated: &Generated<'_>, changes: &Changes) -> Vec<Finding> {
+    // A network component may use an attribute only in a later request, which is not seen offline.
+    if generated.probe.uses_network() {
+        return Vec::new();
+    }
+
+    changes
+        .tested
+        .iter()
+        .filter(|name| generated.context.declares(Declaration::SelectsKey, name))
+        .filter(|name| !changes.affects_reading(name))
+        .map(|name| {
+            Finding::new(
+                format!("`{name}`, which is declared in `selects_key`"),
+                "another key or unwrap request for another value",
+                "the same one for every value",
+            )
+        })
+        .collect()
+}
+
+/// Tries all edits on the first call. `generated/effect` uses the result too.
 pub(super) fn changes_of_blocks<'a>(generated: &'a Generated<'_>) -> &'a Changes {
     generated
         .context
         .recorded
         .changes
         .get_or_init(|| match generated.context.subject.kind() {
-            Kind::KeyProvider => run(generated),
+            Kind::KeyProvider => try_all_edits(generated),
             _ => Changes::default(),
         })
 }
 
-/// The attributes that the checks saw select the key, and those that the case file declares.
+/// The attributes that the checks saw select the key, and those that the case file declares,
+/// in the component's order. `keyhost add` shows them to the operator.
 pub(crate) fn attributes_that_select_the_key(context: &Context<'_>) -> Vec<String> {
     let seen = context
         .recorded
@@ -185,7 +219,7 @@ pub(crate) fn attributes_that_select_the_key(context: &Context<'_>) -> Vec<Strin
         .collect()
 }
 
-fn run(generated: &Generated<'_>) -> Changes {
+fn try_all_edits(generated: &Generated<'_>) -> Changes {
     let probe = generated.probe;
     let budget = Budget::new(probe, BUDGET);
     let mut changes = Changes::default();
@@ -193,6 +227,7 @@ fn run(generated: &Generated<'_>) -> Changes {
     with_mock::try_edits(generated, &mut changes);
 
     let stored = other_formats(generated);
+    // Secrets, which the host calls hidden attributes, are not edited.
     let attributes: Vec<_> = probe
         .attributes
         .iter()
@@ -203,6 +238,7 @@ fn run(generated: &Generated<'_>) -> Changes {
     for (position, (index, attribute)) in attributes.iter().enumerate() {
         let mut edits = edits_within_families(generated, *index);
         edits.extend(edits_of_stored(generated, attribute, &stored));
+        // One more share is kept for the edits between bases.
         let share = budget.share(attributes.len() - position + 1);
         let count = try_edits(generated, &share, edits, &mut changes);
 
@@ -213,6 +249,7 @@ fn run(generated: &Generated<'_>) -> Changes {
         }
     }
 
+    // This comes last, because it leaves out the attributes that are already to blame.
     let edits = edits_between_bases(generated, &changes);
     try_edits(generated, &budget, edits, &mut changes);
     changes
@@ -222,9 +259,10 @@ fn run(generated: &Generated<'_>) -> Changes {
 fn edits_within_families<'a>(generated: &Generated<'a>, attribute: usize) -> Vec<Edit<'a>> {
     let mut edits = Vec::new();
     for family in generated.blocks.families(attribute) {
+        let original = family[0];
         for other in sample(&family[1..]) {
-            edits.extend(Edit::between(family[0], other));
-            edits.extend(Edit::between(other, family[0]));
+            edits.extend(Edit::between(original, other));
+            edits.extend(Edit::between(other, original));
         }
     }
     edits
@@ -234,13 +272,13 @@ fn edits_within_families<'a>(generated: &Generated<'a>, attribute: usize) -> Vec
 fn edits_of_stored<'a>(
     generated: &Generated<'_>,
     attribute: &Attribute,
-    stored: &'a [Stored],
+    stored: &'a [StoredData],
 ) -> Vec<Edit<'a>> {
     let values = generated.blocks.values(attribute);
 
     let mut edits = Vec::new();
     for data in stored {
-        for value in values.iter().take(3) {
+        for value in values.iter().take(VALUES_PER_FORMAT) {
             let after = data.block.with(attribute, value.as_ref());
             if after != data.block && generated.probe.check(&after).is_ok() {
                 edits.push(Edit {
@@ -260,16 +298,15 @@ fn edits_of_stored<'a>(
 /// as a function and its cost.
 fn edits_between_bases<'a>(generated: &Generated<'a>, changes: &Changes) -> Vec<Edit<'a>> {
     let probe = generated.probe;
-    let mut bases = generated.blocks.bases();
-    let Some(main) = bases.next() else {
-        return Vec::new();
-    };
+    let main = generated.main;
 
     let mut edits = Vec::new();
-    for other in bases {
+    for other in generated.blocks.bases().skip(1) {
         let changed = main
             .block
             .differences(&other.block, &probe.descriptor.attributes);
+        // Another key is no surprise if the bases differ in a secret, in an attribute that the host
+        // adds to a KMS's block, or in one that changes the key by itself.
         let seems_harmless = changed.iter().all(|attribute| {
             probe.attributes.contains(attribute)
                 && !attribute.kind.is_hidden()
@@ -295,29 +332,31 @@ fn sample<'a>(family: &[&'a Trial]) -> Vec<&'a Trial> {
         .collect()
 }
 
-/// The case file's stored metadata in formats that generated blocks do not write.
-fn other_formats(generated: &Generated<'_>) -> Vec<Stored> {
+/// The case file's stored metadata in formats that generated blocks do not write, such as that of
+/// an earlier release.
+fn other_formats(generated: &Generated<'_>) -> Vec<StoredData> {
     let Generated {
         context,
         probe,
         blocks,
+        ..
     } = generated;
     let mut seen: BTreeSet<_> = blocks
         .trials()
         .iter()
         .filter_map(|trial| trial.written()?.metadata.as_deref())
-        .map(|metadata| shape(metadata, false))
+        .map(metadata_format)
         .collect();
 
     context
         .stored_metadata()
         .into_iter()
-        .filter(|(_, metadata)| seen.insert(shape(metadata, false)))
+        .filter(|(_, metadata)| seen.insert(metadata_format(metadata)))
         .take(MAXIMUM_FORMATS)
         .filter_map(|(settings, metadata)| {
             let block = TrialBlock::of(&settings, probe.descriptor);
             let key = probe.read(&block, Some(&metadata)).ok()?;
-            Some(Stored {
+            Some(StoredData {
                 block,
                 metadata,
                 key,
@@ -326,7 +365,7 @@ fn other_formats(generated: &Generated<'_>) -> Vec<Stored> {
         .collect()
 }
 
-/// Records the first example for each attribute, and returns how many edits were tried.
+/// Reads the data after each edit, records any problem, and returns how many edits were tried.
 fn try_edits(
     generated: &Generated<'_>,
     budget: &Budget<'_>,
@@ -342,6 +381,7 @@ fn try_edits(
         record(generated, &edit, &read, changes);
     }
 
+    // No declaration excuses a lost attribute, so the report must not offer one.
     changes
         .selecting
         .retain(|name, _| !changes.lost.contains_key(name));
@@ -356,9 +396,11 @@ enum Cause {
     /// Only the server's address, a header of a KMS's request or a value that the mock treats alike
     /// changes, so the service decides.
     Route,
+    /// The attribute selects another key, as a key's name or a label does.
     OtherKey,
 }
 
+/// If an edit has a problem, keeps it as the example for each attribute to blame that has none yet.
 fn record(
     generated: &Generated<'_>,
     edit: &Edit<'_>,
@@ -366,11 +408,12 @@ fn record(
     changes: &mut Changes,
 ) {
     let Generated { context, probe, .. } = generated;
-    let Some(problem) = problem(edit, read) else {
+    let Some(problem) = reading_problem(edit, read) else {
         return;
     };
 
-    // A declared attribute explains the result of a joint change, so the others are not blamed.
+    // If several attributes change together and one is declared to select the key, it explains the
+    // result, so the others are not blamed. No declaration explains a wrong cost, hash or length.
     let changed = edit.before.differences(&edit.after, &probe.attributes);
     let mut blamed: Vec<_> = changed.iter().map(|attribute| &attribute.name).collect();
     let is_declared = |name: &&String| context.declares(Declaration::SelectsKey, name);
@@ -406,10 +449,10 @@ fn record(
 }
 
 /// How reading the data differs after an edit, if it does.
-fn problem(edit: &Edit<'_>, read: &Result<KeySource, Refusal>) -> Option<String> {
+fn reading_problem(edit: &Edit<'_>, read: &Result<KeySource, Refusal>) -> Option<String> {
     Some(match (edit.key, read) {
         (key, Ok(read)) if key == read => return None,
-        // The host's limits depend on the operator's configuration.
+        // An exceeded limit is no loss, because the operator can configure the host's limits.
         (_, Err(Refusal::Limit(_))) => return None,
         (_, Err(refusal)) => refusal.to_string(),
         (KeySource::ObservedRequest(key), Ok(KeySource::ObservedRequest(read))) => {
@@ -420,7 +463,8 @@ fn problem(edit: &Edit<'_>, read: &Result<KeySource, Refusal>) -> Option<String>
     })
 }
 
-/// `is_explained` says that the edit also changes an attribute that is declared to select the key.
+/// Classifies an edit that has a problem. `is_explained` says that it changes several attributes,
+/// one of which is declared to select the key.
 fn cause(
     generated: &Generated<'_>,
     changes: &Changes,
@@ -428,42 +472,67 @@ fn cause(
     read: &Result<KeySource, Refusal>,
     is_explained: bool,
 ) -> Cause {
-    if let (KeySource::ObservedRequest(key), Ok(KeySource::ObservedRequest(read))) =
-        (edit.key, read)
+    if let Ok(read) = read
+        && is_rerouted(generated, changes, edit, read)
     {
-        let is_rerouted = if generated.probe.is_kms() {
-            key.has_path_and_body_of(read)
-        } else {
-            let changed = edit
-                .before
-                .differences(&edit.after, &generated.probe.attributes);
-            changed.iter().all(|attribute| {
-                is_address(generated, &attribute.name)
-                    || changes.keeps_key_with_mock(&attribute.name)
-            })
-        };
-        if is_rerouted {
-            return Cause::Route;
-        }
+        return Cause::Route;
     }
 
     // A reader of an old format may have no other source for a parameter than the block.
     let Some(next) = edit.next_key else {
         return Cause::OtherKey;
     };
-    let reads_others = read
-        .as_ref()
-        .is_ok_and(|read| differs_in_parameters(edit.key, read));
-    let writes_others = differs_in_parameters(edit.key, next);
-    if reads_others || (writes_others && !is_explained) {
+
+    if let Ok(read) = read
+        && differs_in_parameters(edit.key, read)
+    {
+        return Cause::Parameters;
+    }
+
+    // The read may show no other parameter, for example because it is refused. An edit that changes
+    // a parameter of new keys is then still the likely cause, unless a declared attribute, such as
+    // a minimum for the stored cost, changes with it.
+    if differs_in_parameters(edit.key, next) && !is_explained {
         Cause::Parameters
     } else {
         Cause::OtherKey
     }
 }
 
-/// Whether the attribute is exactly `{{mock}}` in the main block. A longer URL may name a key too.
-fn is_address(generated: &Generated<'_>, name: &str) -> bool {
+/// Whether the edit changes a request only in a way that may still lead to the same key.
+fn is_rerouted(
+    generated: &Generated<'_>,
+    changes: &Changes,
+    edit: &Edit<'_>,
+    read: &KeySource,
+) -> bool {
+    let (KeySource::ObservedRequest(key), KeySource::ObservedRequest(read)) = (edit.key, read)
+    else {
+        return false;
+    };
+
+    let probe = generated.probe;
+    if probe.is_kms() {
+        return key.has_path_and_body_of(read);
+    }
+
+    // Of any other provider, only the first request is seen, which may be a login. So the request
+    // does not tell, and the changed attributes decide.
+    let changed = edit.before.differences(&edit.after, &probe.attributes);
+    changed.iter().all(|attribute| {
+        is_mock_address(generated, &attribute.name) || changes.keeps_key_with_mock(&attribute.name)
+    })
+}
+
+/// Whether the attribute has the mock's address in the main block, perhaps within a longer value.
+fn contains_mock_address(generated: &Generated<'_>, name: &str) -> bool {
+    let url = &generated.context.service.url;
+    let value = generated.main.block.get(name);
+    value.is_some_and(|value| value.to_string().contains(url))
+}
+
+/// Whether the attribute is exactly `{{mock}}` in `[provide]`. A longer URL may name a key too.
+fn is_mock_address(generated: &Generated<'_>, name: &str) -> bool {
     let context = generated.context;
     context.main_block().is_ok_and(|main| {
         main.attributes
@@ -472,6 +541,7 @@ fn is_address(generated: &Generated<'_>, name: &str) -> bool {
     })
 }
 
+/// Whether two derived keys serve the same purpose, but differ in a cost, hash or length.
 fn differs_in_parameters(key: &KeySource, other: &KeySource) -> bool {
     match (key, other) {
         (KeySource::Recipe(key), KeySource::Recipe(other)) => key.differs_in_parameters(other),

@@ -1,5 +1,14 @@
-//! Checks that the generated values of each attribute can be told apart, and notes what the
-//! generated blocks do not cover.
+//! `generated/values`: checks that each attribute accepts at least two values, and that different
+//! values have different effects. Otherwise, a user's change would silently do nothing.
+//!
+//! A block's *effect* is its key, request, token or lease. A *family* is a set of working blocks
+//! that differ in only one attribute, so comparing their effects compares that attribute's values.
+//!
+//! An author may declare an attribute in `single_value` or `same_effect`. No declaration excuses
+//! the mistakes that [`used_in_one_request`] and [`mistaken_choice`] find.
+//!
+//! This check also notes what the generated blocks do not cover, and rejects a declaration that
+//! names no attribute.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -7,16 +16,17 @@ use keyhost_policy::descriptor::Attribute;
 use keyhost_policy::kind::PluginKind;
 use serde_json::{Value, json};
 
-use super::{Generated, Observation, listed};
+use super::{DeclarableFinding, Generated, list_names};
 use crate::case::Declaration;
 use crate::check::{CheckResult, Finding, completed, not_applicable};
-use crate::generator::{Refusal, TrialBlock, mentions, unquoted, values};
+use crate::generator::{Refusal, Trial, TrialBlock, mentions, unquoted, values};
 
 pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     note_gaps(generated);
-    let mut findings = unknown_names(generated);
+    let mut findings = unknown_declared_names(generated);
 
-    // A component without the `secrets` grant can tell only whether a secret is set.
+    // A required secret is left out, whatever the component's grants. Without the `secrets` grant,
+    // it can tell only whether a secret is set, so a required one has no second value.
     let mut attributes: Vec<_> = generated
         .probe
         .attributes
@@ -28,9 +38,11 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     if all == 0 && findings.is_empty() {
         return not_applicable("no attribute has values to compare");
     }
+
+    // The search ran out of budget for these attributes, so it may have missed a second value.
     attributes.retain(|(_, attribute)| !generated.blocks.unfinished.contains(&attribute.name));
 
-    let mut observations = Vec::new();
+    let mut declarable = Vec::new();
     for (index, attribute) in &attributes {
         let values = generated.blocks.values(attribute);
         if !values.contains(&attribute.default) && attribute.default.is_some() {
@@ -40,17 +52,18 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
                 .note(&format!("no block works with the default of `{name}`"));
         }
 
-        if let Some(finding) = unpaired(generated, attribute, &values) {
+        // This comes first, so that `single_value` cannot excuse an attribute with that mistake.
+        if let Some(finding) = used_in_one_request(generated, attribute, &values) {
             findings.push(finding);
         } else if values.len() > 1 {
             findings.extend(mistaken_choice(generated, *index, attribute));
-            observations.extend(same_effect(generated, *index, attribute));
+            declarable.extend(same_effect(generated, *index, attribute));
         } else {
-            observations.extend(single_value(generated, attribute));
+            declarable.push(single_value(generated, attribute));
         }
     }
 
-    findings.extend(generated.settle(observations));
+    findings.extend(generated.apply_declarations(declarable));
     completed(
         findings,
         format!("{} of {all} attributes", attributes.len()),
@@ -62,7 +75,7 @@ fn note_gaps(generated: &Generated<'_>) {
     let blocks = generated.blocks;
 
     if !blocks.unfinished.is_empty() {
-        let names = listed(&blocks.unfinished);
+        let names = list_names(&blocks.unfinished);
         context.note(&format!(
             "not covered: the run is bounded, and left out values of {names}"
         ));
@@ -81,7 +94,7 @@ fn note_gaps(generated: &Generated<'_>) {
     }
 }
 
-fn unknown_names(generated: &Generated<'_>) -> Vec<Finding> {
+fn unknown_declared_names(generated: &Generated<'_>) -> Vec<Finding> {
     let Some(declared) = generated.context.declared() else {
         return Vec::new();
     };
@@ -103,7 +116,11 @@ fn unknown_names(generated: &Generated<'_>) -> Vec<Finding> {
 }
 
 /// Finds an attribute that a KMS component uses in only one of its two requests.
-fn unpaired(
+///
+/// If the wrap URL follows `address` but the unwrap URL is hard-coded, the host refuses the pair as
+/// `Unpaired` for every address but that one. A merely bad value can be refused like that too. So
+/// the component is to blame only if no second value works.
+fn used_in_one_request(
     generated: &Generated<'_>,
     attribute: &Attribute,
     working: &[Option<Value>],
@@ -131,8 +148,8 @@ fn unpaired(
     Some(generated.finding(block, "requests that follow the attribute", actual))
 }
 
-fn single_value(generated: &Generated<'_>, attribute: &Attribute) -> Option<Observation> {
-    let main = generated.blocks.bases().next()?;
+/// Reports an attribute for which only one value works, with the first refusal of another.
+fn single_value(generated: &Generated<'_>, attribute: &Attribute) -> DeclarableFinding {
     let name = &attribute.name;
 
     let mut actual = format!("`{name}` is not tested, because no second value was found");
@@ -141,38 +158,33 @@ fn single_value(generated: &Generated<'_>, attribute: &Attribute) -> Option<Obse
         actual += &format!("; {assignment:.60} is refused: {refusal}");
     }
 
-    Some(Observation {
+    let main = &generated.main.block;
+    DeclarableFinding {
         declaration: Declaration::SingleValue,
         name: name.clone(),
-        finding: generated.finding(&main.block, "a valid case with another value", actual),
-    })
+        finding: generated.finding(main, "a valid case with another value", actual),
+    }
 }
 
+/// Finds two values of an attribute that have the same effect. `index` is its position in the
+/// probe's attributes.
 fn same_effect(
     generated: &Generated<'_>,
     index: usize,
     attribute: &Attribute,
-) -> Option<Observation> {
+) -> Option<DeclarableFinding> {
     // A helper chooses among a few answers, so most values have the same effect. Of a network
     // component, only the first request is seen, and a malformed value may prevent even that.
     if generated.probe.kind() == PluginKind::CredentialsHelper || generated.probe.uses_network() {
         return None;
     }
 
+    // If no family shows an effect, `generated/effect` reports the attribute.
     let family = generated.blocks.widest_family(index)?;
-    let mut first_with: HashMap<_, &TrialBlock> = HashMap::new();
-    let mut pairs = Vec::new();
-    for trial in family
-        .iter()
-        .filter(|trial| spelling(&trial.block, attribute).is_some())
-    {
-        let first = *first_with.entry(trial.effect()).or_insert(&trial.block);
-        if spelling(first, attribute) != spelling(&trial.block, attribute) {
-            pairs.push((first, &trial.block));
-        }
-    }
+    let pairs = pairs_with_same_effect(&family, attribute);
 
-    // Only the service knows whether case matters. In a UUID or a host name, it does not.
+    // A KMS component may send a name in lower case, and only the service knows whether case
+    // matters. In a UUID or a host name, it does not. So any other pair is reported first.
     let is_up_to_service = |first: &TrialBlock, second: &TrialBlock| {
         let lowercase = |block| Some(spelling(block, attribute)?.to_string().to_lowercase());
         generated.probe.is_kms() && lowercase(first) == lowercase(second)
@@ -185,41 +197,70 @@ fn same_effect(
     let other = second.assignment(attribute);
     let actual =
         format!("{other:.80} has the same effect as {one:.80}, so a user's change may do nothing");
-    let is_declared = generated
-        .context
-        .declares(Declaration::SameEffect, &attribute.name);
-    if is_up_to_service(first, second) && !is_declared {
-        generated.context.note(&actual);
+
+    if is_up_to_service(first, second) {
+        let context = generated.context;
+        if !context.declares(Declaration::SameEffect, &attribute.name) {
+            context.note(&actual);
+        }
         return None;
     }
 
-    Some(Observation {
+    Some(DeclarableFinding {
         declaration: Declaration::SameEffect,
         name: attribute.name.clone(),
         finding: generated.finding(second, "different effects", actual),
     })
 }
 
-/// Finds a choice that is validated regardless of case, and then taken for another choice.
+/// Pairs each block with the first one that has its effect, if their values differ.
+fn pairs_with_same_effect<'a>(
+    family: &[&'a Trial],
+    attribute: &Attribute,
+) -> Vec<(&'a TrialBlock, &'a TrialBlock)> {
+    let mut first_with_effect: HashMap<_, &TrialBlock> = HashMap::new();
+    let mut pairs = Vec::new();
+    for trial in family {
+        let value = spelling(&trial.block, attribute);
+        if value.is_none() {
+            continue;
+        }
+
+        let first = *first_with_effect
+            .entry(trial.effect())
+            .or_insert(&trial.block);
+        if spelling(first, attribute) != value {
+            pairs.push((first, &trial.block));
+        }
+    }
+    pairs
+}
+
+/// Finds a choice that is validated regardless of case, and then taken for another choice. For
+/// example, a component accepts `hash = "SHA512"`, but then uses SHA-256.
 fn mistaken_choice(
     generated: &Generated<'_>,
     index: usize,
     attribute: &Attribute,
 ) -> Option<Finding> {
     let blocks = generated.blocks;
+
+    // An attribute that refuses a made-up string has a fixed set of choices. The error, such as
+    // "hash must be sha256 or sha512", or the attribute's description names them.
     let (_, refusal) = blocks
         .refusals(attribute)
         .find(|(block, _)| block.value(attribute).is_some_and(values::is_unknown))?;
-    let named = format!("{refusal} {}", attribute.description);
+    let naming_text = format!("{refusal} {}", attribute.description);
 
     let family = blocks.widest_family(index)?;
     // The case of a unit, as in `1m`, may matter.
     let choices = family
         .iter()
         .filter_map(|trial| Some((trial, trial.block.value(attribute)?.as_str()?)))
-        .filter(|(_, text)| text.starts_with(char::is_alphabetic) && mentions(&named, text));
+        .filter(|(_, text)| text.starts_with(char::is_alphabetic) && mentions(&naming_text, text));
 
     choices.clone().find_map(|(trial, text)| {
+        // The search has already run the choice in another case, if its budget allowed.
         let value = values::in_another_case(attribute, &text.into());
         let respelled = blocks.trial(&trial.block.with(attribute, Some(&value)))?;
         let (_, other) = choices.clone().find(|(choice, other)| {

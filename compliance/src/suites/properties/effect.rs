@@ -1,4 +1,15 @@
-//! Checks that no attribute is ignored.
+//! `generated/effect`: checks that no attribute is ignored, because a user who sets one would get
+//! nothing. An attribute has an *effect* if it changes a key, request, token or lease.
+//!
+//! The usual evidence is a *family*: working blocks that differ only in that attribute. But those
+//! run offline, with few hosts and no stored metadata, so they can miss an effect. The check has
+//! two steps:
+//!
+//! 1. [`without_effect`] drops each attribute whose effect is shown in any way, or that the case
+//!    file declares in `no_effect`.
+//! 2. For each remaining one, [`doubt`] looks for a reason why the component may still be correct.
+//!    With such a reason, the attribute only needs a declaration, and is a note for a version 1
+//!    case file. Without one, it is certainly ignored, which fails with either version.
 
 use std::sync::atomic::Ordering;
 
@@ -6,7 +17,7 @@ use keyhost_policy::descriptor::Attribute;
 use keyhost_policy::kind::PluginKind;
 
 use super::changed_block::changes_of_blocks;
-use super::{Generated, Observation, alternative};
+use super::{DeclarableFinding, Generated, offer_declaration};
 use crate::case::{Answer, Declaration};
 use crate::check::{CheckResult, completed_cases};
 use crate::context::Context;
@@ -18,11 +29,14 @@ use crate::subject::{Kind, Settings};
 use crate::suites::examples::{self, Effect};
 use crate::suites::variations::ExampleSecret;
 
-/// The budget for finding attributes that only allow or forbid other values or metadata.
+/// The budget for each of the two steps, in cheap calls of the component.
 const BUDGET: u64 = 1_000;
 
-/// How many blocks, and how many variants of the metadata, are tried for one such attribute.
+/// How many blocks, and how many variants of the metadata, are tried for one attribute.
 const SAMPLES: usize = 100;
+
+/// Only every so many of the metadata's mutations are tried, so that they reach more fields.
+const MUTATION_STEP: usize = 3;
 
 /// Words with which a description tells users that an attribute may do nothing.
 const DISCLAIMERS: [&str; 6] = [
@@ -34,21 +48,20 @@ const DISCLAIMERS: [&str; 6] = [
     "unused",
 ];
 
-pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
-    let Generated {
-        context,
-        probe,
-        blocks,
-    } = generated;
+/// An attribute for which at least two values work.
+#[derive(Clone, Copy)]
+struct VariedAttribute<'a> {
+    /// The position in [`Probe::attributes`].
+    index: usize,
+    attribute: &'a Attribute,
+    /// Two working blocks that differ only in this attribute.
+    original: &'a Trial,
+    changed: &'a Trial,
+}
 
-    // `generated/may-encrypt` covers the secrets that the component cannot read.
-    let tested: Vec<_> = probe
-        .attributes
-        .iter()
-        .enumerate()
-        .filter(|(_, attribute)| !attribute.kind.is_hidden() || probe.sees_secrets())
-        .filter(|(index, _)| blocks.families(*index).next().is_some())
-        .collect();
+pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
+    let Generated { context, probe, .. } = generated;
+    let tested = varied_attributes(generated);
     let idle = without_effect(generated, &tested);
     let expected = if needs_examples(probe) {
         "an [[example]] that shows the effect of another value"
@@ -58,27 +71,24 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
 
     let budget = Budget::new(probe, BUDGET);
     let mut findings = Vec::new();
-    let mut observations = Vec::new();
-    for (position, (index, attribute)) in idle.iter().enumerate() {
-        let Some(family) = blocks.families(*index).next() else {
-            continue;
-        };
-
-        let name = &attribute.name;
-        let block = &family[1].block;
-        if blocks.unfinished.contains(name) {
+    let mut declarable = Vec::new();
+    for (position, varied) in idle.iter().enumerate() {
+        let name = &varied.attribute.name;
+        let block = &varied.changed.block;
+        if generated.blocks.unfinished.contains(name) {
             context.note(&format!(
                 "`{name}` had no effect in the blocks that the bounded run covered"
             ));
             continue;
         }
 
-        // The effect may need a secret or a response that the mock does not have.
+        // The effect may need a secret or a response that the user's test server, the mock, lacks.
         if probe.is_network_key_provider() {
             context.note(&format!("not covered: the effect of `{name}`, because no other value was seen to change the key or the first request"));
             continue;
         }
 
+        // An example sets the attribute but fails, and may show the effect once it is corrected.
         if needs_examples(probe) && examples::effect(context, name) == Effect::Unknown {
             let expected = "an [[example]] that passes; see `examples/results`";
             let actual = format!("an example with `{name}` that fails");
@@ -87,9 +97,12 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
         }
 
         let share = budget.share(idle.len() - position);
-        let doubt = doubt(generated, &share, *index, attribute);
-        // The suite sees every request of a KMS, so there no other case could show an effect.
-        if attribute.required && (doubt.is_none() || probe.is_kms()) {
+        let doubt = doubt(generated, &share, varied);
+
+        // If the case file may not be the author's, the harness turns this check's failure into a
+        // warning, because another case might show the effect. This flag prevents that. The suite
+        // sees every request of a KMS, so there no case could show one, despite any doubt.
+        if varied.attribute.required && (doubt.is_none() || probe.is_kms()) {
             context
                 .recorded
                 .ignores_required_attribute
@@ -97,7 +110,7 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
         }
 
         if let Some(doubt) = doubt {
-            observations.push(Observation {
+            declarable.push(DeclarableFinding {
                 declaration: Declaration::NoEffect,
                 name: name.clone(),
                 finding: generated.finding(block, expected, format!("`{name}` {doubt}")),
@@ -108,45 +121,58 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
             );
             let mut expected = expected.to_owned();
             if context.declared().is_some() {
-                expected += &alternative(Declaration::NoEffect, name);
+                expected += &offer_declaration(Declaration::NoEffect, name);
             }
             findings.push(generated.finding(block, &expected, actual));
         }
     }
 
-    findings.extend(generated.settle(observations));
+    findings.extend(generated.apply_declarations(declarable));
     completed_cases(findings, tested.len(), "attributes")
 }
 
-/// Generated blocks get no response, and only a few hosts. An example has neither limit.
+/// The attributes to test. `generated/values` reports one that has no second value.
+fn varied_attributes<'a>(generated: &Generated<'a>) -> Vec<VariedAttribute<'a>> {
+    let probe = generated.probe;
+    let mut varied = Vec::new();
+    for (index, attribute) in probe.attributes.iter().enumerate() {
+        // `generated/may-encrypt` covers the secrets that the component cannot read.
+        if attribute.kind.is_hidden() && !probe.sees_secrets() {
+            continue;
+        }
+
+        // A family always has at least two blocks.
+        if let Some(family) = generated.blocks.families(index).next() {
+            varied.push(VariedAttribute {
+                index,
+                attribute,
+                original: family[0],
+                changed: family[1],
+            });
+        }
+    }
+    varied
+}
+
+/// Whether an effect may show only in an `[[example]]` of the case file. Generated blocks get no
+/// response, and only a few hosts. An example has neither limit.
 fn needs_examples(probe: &Probe<'_>) -> bool {
     probe.kind() == PluginKind::CredentialsHelper
         || probe.kind() == PluginKind::EphemeralResource && probe.uses_network()
 }
 
-/// The attributes, with their indices, for which nothing shows an effect or declares its absence.
+/// The attributes for which nothing shows an effect or declares its absence.
 fn without_effect<'a>(
     generated: &Generated<'_>,
-    tested: &[(usize, &'a Attribute)],
-) -> Vec<(usize, &'a Attribute)> {
-    let context = generated.context;
-
+    tested: &[VariedAttribute<'a>],
+) -> Vec<VariedAttribute<'a>> {
     let mut idle = tested.to_vec();
-    idle.retain(|(index, attribute)| {
-        let name = &attribute.name;
-        let is_explained = generated.blocks.has_effect(*index)
-            || context.declares(Declaration::NoEffect, name)
-            || changes_of_blocks(generated).affects_reading(name)
-            || changes_of_blocks(generated)
-                .effective_with_mock
-                .contains(name)
-            || needs_examples(generated.probe) && examples::effect(context, name) == Effect::Shown;
-        !is_explained
-    });
+    idle.retain(|varied| !is_shown_or_declared(generated, varied));
 
     // This budget starts only now, so that `changes_of_blocks` does not spend it.
+    let context = generated.context;
     let proofs = Budget::new(generated.probe, BUDGET);
-    idle.retain(|(_, attribute)| {
+    idle.retain(|VariedAttribute { attribute, .. }| {
         let is_proved = is_proved_by_case(generated, &proofs, attribute)
             || ExampleSecret::all(context, &attribute.name).any(|secret| secret.is_sent())
             || is_sent_later(context, attribute);
@@ -155,8 +181,25 @@ fn without_effect<'a>(
     idle
 }
 
-/// Whether the main block's value reaches the mock after the first request, such as a login.
-/// Offline blocks never get that far.
+fn is_shown_or_declared(generated: &Generated<'_>, varied: &VariedAttribute<'_>) -> bool {
+    let context = generated.context;
+    let name = &varied.attribute.name;
+    if generated.blocks.has_effect(varied.index) || context.declares(Declaration::NoEffect, name) {
+        return true;
+    }
+
+    // `generated/changed-block` may have seen the attribute change how stored data is read, or
+    // change a new key once the mock has responded.
+    let changes = changes_of_blocks(generated);
+    if changes.affects_reading(name) || changes.effective_with_mock.contains(name) {
+        return true;
+    }
+
+    needs_examples(generated.probe) && examples::effect(context, name) == Effect::Shown
+}
+
+/// Whether the value in the case file's main block is in any request but the first, which may be a
+/// login. Offline blocks never get that far.
 fn is_sent_later(context: &Context<'_>, attribute: &Attribute) -> bool {
     if !context.uses_network() {
         return false;
@@ -165,6 +208,7 @@ fn is_sent_later(context: &Context<'_>, attribute: &Attribute) -> bool {
         return false;
     };
     let value = settings.attributes.get(&attribute.name).map(unquoted);
+    // A short secret could match by chance.
     let secret = settings
         .secrets
         .iter()
@@ -216,7 +260,8 @@ fn contains_word(text: &str, word: &str) -> bool {
     })
 }
 
-/// Whether a metadata case passes, and would fail with another accepted value of the attribute.
+/// Whether a `[[metadata]]` case passes, and would fail with another accepted value of the
+/// attribute. That proves the purpose of an attribute that only limits which metadata is read.
 fn is_proved_by_case(
     generated: &Generated<'_>,
     budget: &Budget<'_>,
@@ -226,6 +271,7 @@ fn is_proved_by_case(
         context,
         probe,
         blocks,
+        ..
     } = generated;
     let values = blocks.values(attribute);
 
@@ -255,96 +301,107 @@ fn is_proved_by_case(
 }
 
 /// Why an attribute without a visible effect may still be correct. `None` if it is simply ignored.
+/// The first reason that applies is the one that the author sees.
 fn doubt(
     generated: &Generated<'_>,
     budget: &Budget<'_>,
-    index: usize,
-    attribute: &Attribute,
+    varied: &VariedAttribute<'_>,
 ) -> Option<&'static str> {
-    let Generated { probe, blocks, .. } = generated;
-    let changes_remarks = blocks.families(index).any(|family| {
-        let remarks = family
-            .iter()
-            .flat_map(|trial| &trial.result)
-            .map(|response| response.remarks);
-        remarks.clone().min() != remarks.max()
-    });
-    let description = attribute.description.to_lowercase();
-    let mut others = probe
-        .attributes
-        .iter()
-        .filter(|other| !other.kind.is_hidden());
+    let probe = generated.probe;
+    let description = varied.attribute.description.to_lowercase();
 
     Some(if probe.uses_network() {
         "has no effect on the requests that the component sends before its first response"
-    } else if changes_remarks {
+    } else if changes_remarks(generated, varied) {
         "changes only the metadata or a message, not the key, request, token or lease"
     } else if DISCLAIMERS.iter().any(|word| description.contains(word)) {
         "has no effect, as its description says"
-    } else if changes_validation(generated, budget, attribute) {
+    } else if changes_validation(generated, budget, varied.attribute) {
         "changes only which values of other attributes are accepted"
-    } else if changes_reading(generated, budget, index) {
+    } else if changes_reading(generated, budget, varied) {
         "changes only which stored metadata is accepted"
     } else if probe.sees_secrets() {
         "has no effect on the key, request, token or lease for the test secrets"
     } else if probe.kind() == PluginKind::CredentialsHelper {
         "has no effect for the hosts in the case file"
-    } else if others.any(|other| blocks.values(other).len() < 2) || budget.was_exceeded() {
+    } else if has_unvaried_attribute(generated) || budget.was_exceeded() {
         "has no effect in the blocks that were found"
     } else {
         return None;
     })
 }
 
-/// Whether changing between two valid values makes some block valid or invalid.
+/// Whether two blocks that differ only in the attribute have other metadata, logs or errors.
+fn changes_remarks(generated: &Generated<'_>, varied: &VariedAttribute<'_>) -> bool {
+    generated.blocks.families(varied.index).any(|family| {
+        let mut remarks = family
+            .iter()
+            .flat_map(|trial| &trial.result)
+            .map(|response| response.remarks);
+        let first = remarks.next();
+        remarks.any(|other| Some(other) != first)
+    })
+}
+
+/// Whether the search found only one value for some attribute. That may be a mode, and the effect
+/// of another attribute may need a mode that was not found.
+fn has_unvaried_attribute(generated: &Generated<'_>) -> bool {
+    generated
+        .probe
+        .attributes
+        .iter()
+        .filter(|attribute| !attribute.kind.is_hidden())
+        .any(|attribute| generated.blocks.values(attribute).len() < 2)
+}
+
+/// Whether changing between two valid values makes some block valid or invalid, as an attribute
+/// does that only limits another.
 fn changes_validation(
     generated: &Generated<'_>,
     budget: &Budget<'_>,
     attribute: &Attribute,
 ) -> bool {
     let Generated { probe, blocks, .. } = generated;
-    let is_rejected = |refusal: Option<&Refusal>| refusal.is_some_and(Refusal::is_rejection);
-    let valid = blocks.values(attribute);
-    let Some(main) = blocks.bases().next() else {
-        return false;
-    };
-    let main = main.block.value(attribute).cloned();
+    let usual = generated.main.block.value(attribute);
 
-    let mut others: Vec<_> = valid.into_iter().filter(|value| *value != main).collect();
+    // For a number, these are the smallest and the largest other value. Other types keep the order
+    // in which they were found.
+    let mut others = blocks.values(attribute);
+    others.retain(|value| value.as_ref() != usual);
     others.sort_by_cached_key(|value| value.as_ref().and_then(|value| value.as_i64()));
-    let trials = blocks
-        .without_respelled()
-        .iter()
-        .filter(|trial| trial.block.value(attribute) == main.as_ref());
     let mut extremes: Vec<_> = others.first().into_iter().chain(others.last()).collect();
     extremes.dedup();
 
-    // A sample, so that an attribute that is simply ignored does not spend the whole budget.
-    let changed: Vec<_> = trials
+    // Each block with the usual value, valid or not, gets each extreme. Blocks that only change the
+    // case or the separators of another are left out.
+    let edits: Vec<_> = blocks
+        .without_respelled()
+        .iter()
+        .filter(|trial| trial.block.value(attribute) == usual)
         .flat_map(|trial| extremes.iter().map(move |value| (trial, *value)))
         .collect();
-    let step = changed.len().div_ceil(SAMPLES).max(1) | 1;
-    let flips = budget.map(changed.into_iter().step_by(step), |(trial, value)| {
+
+    // Only a sample runs, so that an attribute that is simply ignored does not spend the whole
+    // budget. The two extremes alternate in `edits`, so only an odd step reaches both.
+    let odd_step = edits.len().div_ceil(SAMPLES).max(1) | 1;
+    let is_rejected = |refusal: Option<&Refusal>| refusal.is_some_and(Refusal::is_rejection);
+    let flips = budget.map(edits.into_iter().step_by(odd_step), |(trial, value)| {
         let checked = probe.check(&trial.block.with(attribute, value.as_ref()));
         is_rejected(checked.as_ref().err()) != is_rejected(trial.result.as_ref().err())
     });
     flips.contains(&true)
 }
 
-/// Whether two values of the attribute give different results for some unusual metadata.
-fn changes_reading(generated: &Generated<'_>, budget: &Budget<'_>, index: usize) -> bool {
-    let Generated {
-        context,
-        probe,
-        blocks,
-    } = generated;
-    let Some(family) = blocks.families(index).next() else {
-        return false;
-    };
-    let Some(own) = family[0]
-        .written()
-        .and_then(|written| written.metadata.as_deref())
-    else {
+/// Whether two values of the attribute give different results for some unusual metadata, as with an
+/// option that refuses unknown fields.
+fn changes_reading(
+    generated: &Generated<'_>,
+    budget: &Budget<'_>,
+    varied: &VariedAttribute<'_>,
+) -> bool {
+    let Generated { context, probe, .. } = generated;
+    let written = varied.original.written();
+    let Some(own) = written.and_then(|written| written.metadata.as_deref()) else {
         return false;
     };
 
@@ -354,13 +411,17 @@ fn changes_reading(generated: &Generated<'_>, budget: &Budget<'_>, index: usize)
         .flat_map(|cases| &cases.metadata)
         .filter_map(|case| case.metadata.clone())
         .take(SAMPLES / 2);
-    let mutated = Mutator::new(probe.seed, own).inputs(0).take(3 * SAMPLES);
-    let unknown = own.replacen('{', r#"{"unknown":1,"#, 1);
-    let inputs = cases.chain([unknown]).chain(mutated.step_by(3));
+    let with_unknown_field = own.replacen('{', r#"{"unknown":1,"#, 1);
+    // Without a minimum count, the mutator adds no random inputs to its systematic ones.
+    let mutated = Mutator::new(probe.seed, own)
+        .inputs(0)
+        .take(MUTATION_STEP * SAMPLES)
+        .step_by(MUTATION_STEP);
+    let inputs = cases.chain([with_unknown_field]).chain(mutated);
 
     let differ = budget.map(inputs, |metadata| {
         let read = |trial: &Trial| probe.read(&trial.block, Some(&metadata)).ok();
-        read(family[0]) != read(family[1])
+        read(varied.original) != read(varied.changed)
     });
     differ.contains(&true)
 }

@@ -1,43 +1,39 @@
 //! Checks the keys that a provider derives for generated blocks.
+//!
+//! A provider returns a [`Recipe`], the derivation steps that the host is to compute. keyhost
+//! encrypts only with a recipe that has no *weakness*, such as a low cost, a salt that is not new,
+//! or a secret that the key does not depend on. A weak key can still decrypt.
+//!
+//! - `generated/may-encrypt` requires that a block's key has no weakness, unless the block asks for
+//!   a low cost or length.
+//! - `generated/round-trip` requires that the metadata of each strong key reproduces that key.
+//!
+//! [`Response::written`] is a block's new key, weak or not. [`Trial::written`] is the same key, but
+//! only if it is strong.
 
 use std::collections::BTreeSet;
 
 use keyhost_policy::descriptor::{Attribute, AttributeType};
 
-use super::Generated;
+use super::{Generated, metadata_format};
 use crate::check::{CheckResult, completed, not_applicable};
 use crate::generator::{Budget, KeySource, Probe, Recipe, Response, Salt, Trial, TrialBlock};
-use crate::mutate::shape;
 
-/// The budget for one salt with every block.
+/// The budget for one salt with every block, in cheap calls of the component.
 const BLOCKS_BUDGET: u64 = 1_500;
 
-/// The budget for every salt with a few blocks.
+/// The budget for every salt with a few blocks, in the same unit.
 const SALTS_BUDGET: u64 = 300;
 
 /// The maximum number of blocks that are tried with every salt.
 const MAXIMUM_SALTED: usize = 5;
 
+/// An attribute with at most this many working values counts as a choice, such as an encoding.
+const MAXIMUM_CHOICES: usize = 4;
+
 const NOT_DERIVED: &str = "the component derives no key without a server";
 
-fn recipe(response: &Response) -> Option<&Recipe> {
-    match &response.written.as_ref()?.key {
-        KeySource::Recipe(recipe) => Some(recipe),
-        KeySource::ObservedRequest(_) => None,
-    }
-}
-
 pub(super) fn may_encrypt(generated: &Generated<'_>) -> CheckResult {
-    // A cost or length below the minimum is the user's choice, and old data may need it.
-    let problem = |response: &Response| {
-        let weakness = recipe(response)
-            .filter(|recipe| recipe.outline().meets_minimums)?
-            .weakness()?;
-        Some(format!(
-            "{weakness}, so keyhost refuses to encrypt with this block"
-        ))
-    };
-
     let derived: Vec<_> = generated
         .blocks
         .working()
@@ -55,9 +51,9 @@ pub(super) fn may_encrypt(generated: &Generated<'_>) -> CheckResult {
 
     let failures = derived
         .iter()
-        .filter_map(|(trial, response)| Some((trial.block.clone(), problem(response)?)));
-    let examples = generated.smallest(failures.collect(), |block| {
-        problem(&generated.probe.run(block).ok()?)
+        .filter_map(|(trial, response)| Some((trial.block.clone(), own_weakness(response)?)));
+    let examples = generated.smallest_failures(failures.collect(), |block| {
+        own_weakness(&generated.probe.run(block).ok()?)
     });
 
     let findings = examples
@@ -66,13 +62,35 @@ pub(super) fn may_encrypt(generated: &Generated<'_>) -> CheckResult {
     completed(findings, format!("{} blocks", derived.len()))
 }
 
-/// Notes a default or a named choice whose cost or length is always below the host's minimum.
+/// Describes a weakness for which the component is to blame. A cost or length below the minimum is
+/// the user's choice, and old data may need it.
+fn own_weakness(response: &Response) -> Option<String> {
+    let recipe = recipe(response)?;
+    if !recipe.outline().meets_minimums {
+        return None;
+    }
+
+    let weakness = recipe.weakness()?;
+    Some(format!(
+        "{weakness}, so keyhost refuses to encrypt with this block"
+    ))
+}
+
+/// Notes a value that the component offers, but whose cost or length is below the host's minimum in
+/// every block. The component offers its defaults and named choices, while any other number is the
+/// user's own.
 fn note_weak_choice(
     generated: &Generated<'_>,
     attribute: &Attribute,
     derived: &[(&Trial, &Response)],
 ) {
-    let strong: Vec<_> = derived
+    // The attribute is certainly the cause only if changing it alone makes a strong block weak.
+    let main = generated.main;
+    if main.written().is_none() {
+        return;
+    }
+
+    let strong_values: Vec<_> = derived
         .iter()
         .filter(|(trial, _)| trial.written().is_some())
         .map(|(trial, _)| trial.block.value(attribute))
@@ -81,17 +99,12 @@ fn note_weak_choice(
     let weak = derived.iter().find_map(|(trial, response)| {
         let value = trial.block.value(attribute);
         let recipe = recipe(response)?;
-        let is_choice =
+        let is_offered =
             attribute.kind != AttributeType::Number || value == attribute.default.as_ref();
-        if !is_choice || recipe.outline().meets_minimums || strong.contains(&value) {
+        if !is_offered || recipe.outline().meets_minimums || strong_values.contains(&value) {
             return None;
         }
 
-        let main = generated
-            .blocks
-            .bases()
-            .next()
-            .filter(|main| main.written().is_some())?;
         let changed = trial
             .block
             .differences(&main.block, &generated.probe.attributes);
@@ -125,24 +138,25 @@ pub(super) fn round_trip(generated: &Generated<'_>) -> CheckResult {
 
     let budget = Budget::new(probe, BLOCKS_BUDGET);
     let results = budget.map(&trials, |(trial, response)| {
-        Some((trial.block.clone(), problem(probe, &trial.block, response)?))
+        Some((
+            trial.block.clone(),
+            recovery_problem(probe, &trial.block, response)?,
+        ))
     });
     let count = results.len();
     let failures = results.into_iter().flatten().collect();
-    let mut examples = generated.smallest(failures, |block| {
-        problem(probe, block, &probe.run(block).ok()?)
+    let mut examples = generated.smallest_failures(failures, |block| {
+        recovery_problem(probe, block, &probe.run(block).ok()?)
     });
 
+    // A block that fails with an ordinary salt says enough, so a salt is reported only otherwise.
+    // Its block is not shrunk, because shrinking runs a block with the ordinary salt.
     let salting = Budget::new(probe, SALTS_BUDGET);
     let results = try_salts(generated, &salting);
     let salts = results.len();
     if examples.is_empty() {
-        examples.extend(
-            results
-                .into_iter()
-                .flatten()
-                .min_by_key(|(block, _)| block.size()),
-        );
+        let failures = results.into_iter().flatten();
+        examples.extend(failures.min_by_key(|(block, _)| block.size()));
     }
 
     for (budget, items) in [(budget, "blocks"), (salting, "salts")] {
@@ -159,7 +173,8 @@ pub(super) fn round_trip(generated: &Generated<'_>) -> CheckResult {
     completed(findings, format!("{count} blocks, and {salts} more salts"))
 }
 
-/// Tries a few blocks with every salt. Each attempt that fails gives its block and the problem.
+/// Tries a few blocks with every [`Salt`], some of which have bytes that an encoding may lose.
+/// Returns one item for each attempt, with the block and the problem if it failed.
 fn try_salts(generated: &Generated<'_>, budget: &Budget<'_>) -> Vec<Option<(TrialBlock, String)>> {
     let probe = generated.probe;
     let blocks = blocks_for_salts(generated);
@@ -167,15 +182,16 @@ fn try_salts(generated: &Generated<'_>, budget: &Budget<'_>) -> Vec<Option<(Tria
 
     budget.map(salted, |(block, salt)| {
         let text = match probe.write(block, salt) {
-            Ok(response) => problem(probe, block, &response)?,
+            Ok(response) => recovery_problem(probe, block, &response)?,
             Err(refusal) => format!("for some salts, there is no key: {refusal}"),
         };
         Some((block.clone(), text))
     })
 }
 
-/// Why a new key cannot be recovered, if it may encrypt and cannot.
-fn problem(probe: &Probe<'_>, block: &TrialBlock, response: &Response) -> Option<String> {
+/// Why a new key cannot be recovered from its metadata. `None` if it can, or if it is weak, because
+/// keyhost then encrypts nothing with it.
+fn recovery_problem(probe: &Probe<'_>, block: &TrialBlock, response: &Response) -> Option<String> {
     let written = response.written.as_ref()?;
     if recipe(response)?.weakness().is_some() {
         return None;
@@ -203,7 +219,8 @@ pub(crate) fn blocks_for_salts<'a>(generated: &'a Generated<'_>) -> Vec<&'a Tria
         .attributes
         .iter()
         .filter(|attribute| {
-            !attribute.kind.is_hidden() && generated.blocks.values(attribute).len() <= 4
+            !attribute.kind.is_hidden()
+                && generated.blocks.values(attribute).len() <= MAXIMUM_CHOICES
         })
         .collect();
 
@@ -212,7 +229,7 @@ pub(crate) fn blocks_for_salts<'a>(generated: &'a Generated<'_>) -> Vec<&'a Tria
         .blocks
         .working()
         .filter_map(|(trial, response)| {
-            let fields = shape(trial.written()?.metadata.as_deref()?, false);
+            let fields = metadata_format(trial.written()?.metadata.as_deref()?);
             // The remainder decides the padding in base64.
             let salts: Vec<_> = recipe(response)?
                 .outline()
@@ -230,4 +247,12 @@ pub(crate) fn blocks_for_salts<'a>(generated: &'a Generated<'_>) -> Vec<&'a Tria
         })
         .take(MAXIMUM_SALTED)
         .collect()
+}
+
+/// The recipe of a block's new key. `None` if there is no key, or if a service returns it.
+fn recipe(response: &Response) -> Option<&Recipe> {
+    match &response.written.as_ref()?.key {
+        KeySource::Recipe(recipe) => Some(recipe),
+        KeySource::ObservedRequest(_) => None,
+    }
 }

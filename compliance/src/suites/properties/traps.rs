@@ -17,13 +17,13 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
             let text = message(generated, &trial.block, trial.result.as_ref().err()?)?;
             Some((trial.block.clone(), text))
         });
-        generated.smallest(failures.collect(), |block| {
+        generated.smallest_failures(failures.collect(), |block| {
             message(generated, block, &generated.probe.run(block).err()?)
         })
     };
 
     for (block, message) in examples(late_failure) {
-        let block = generated.changes(&block);
+        let block = generated.describe(&block);
         generated.context.note(&format!(
             "{block} is not rejected as invalid, but then fails: {message}"
         ));
@@ -73,6 +73,7 @@ fn has_garbled_request(generated: &Generated<'_>, block: &TrialBlock) -> bool {
         context,
         probe,
         blocks,
+        ..
     } = generated;
     let Some(main) = blocks.bases().next().filter(|_| probe.uses_network()) else {
         return false;

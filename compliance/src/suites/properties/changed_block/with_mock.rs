@@ -1,24 +1,34 @@
-//! Edits the main block of a network key provider, and lets its requests reach the mock. Offline,
-//! such a provider stops at its first request, before it derives a key.
+//! Checks that a network key provider still reads its data after an attribute is edited.
 //!
-//! Each edited block that still gives a new key then reads the main block's metadata. Reading with
-//! another cost, hash or length always fails the component. Any other change of the key that only
-//! the mock reveals is a note, because the other secret may have its own length, or a KDF may run
-//! inside the component. An attribute that shows no effect is a note too.
+//! Such a provider fetches a secret from a service, and derives its key from that. Offline, it
+//! stops at its first request. So this module lets its requests reach the *mock*, the user's test
+//! server. It writes data under the case file's *main block*, edits one attribute at a time, and
+//! reads the data under each edited block that the mock accepts. The results go into [`Changes`]:
+//!
+//! - `lost`: the data is read with the edited block's cost, hash or length. This always fails the
+//!   component.
+//! - `selecting_with_mock`: the read gives another key, or none. This is only a note, because the
+//!   edit may name another secret of the service, or a KDF may run inside the component.
+//! - `accepted_by_mock`: whether every accepted value reads the same key. If so, the attribute need
+//!   not be declared in `selects_key`, although it changes the first request.
+//! - `effective_with_mock`: the edit changes new keys, which satisfies `generated/effect`.
 
 use std::iter;
 
 use keyhost_policy::descriptor::Attribute;
 use serde_json::Value;
 
-use super::{EXPECTED, Edit, Generated, UNREADABLE, differs_in_parameters, names_mock, problem};
+use super::{
+    EXPECTED, Edit, Generated, UNREADABLE, contains_mock_address, differs_in_parameters,
+    reading_problem,
+};
 use crate::generator::{KeySource, Probe, Recipe, Refusal, TrialBlock, Written};
 use crate::recorded::Changes;
 
 /// The maximum number of values that are tried for an attribute.
 const MAXIMUM_VALUES: usize = 16;
 
-/// Changes one non-secret attribute at a time. Does nothing for other components, or without a mock.
+/// Edits each attribute but the secrets. Does nothing for other components, or without a mock.
 pub(super) fn try_edits(generated: &Generated<'_>, changes: &mut Changes) {
     let Some(main) = MainData::write(generated) else {
         return;
@@ -26,33 +36,12 @@ pub(super) fn try_edits(generated: &Generated<'_>, changes: &mut Changes) {
 
     for (index, attribute) in generated.probe.attributes.iter().enumerate() {
         // Another address would not be the mock's.
-        if attribute.kind.is_hidden() || names_mock(generated, &attribute.name) {
+        if attribute.kind.is_hidden() || contains_mock_address(generated, &attribute.name) {
             continue;
         }
 
-        let others = generated
-            .blocks
-            .families(index)
-            .filter(|family| family[0].block == *main.block)
-            .flat_map(|family| family.into_iter().skip(1));
-        for other in others.take(MAXIMUM_VALUES) {
-            if changes.lost.contains_key(&attribute.name) {
-                break;
-            }
-            if main.probe.is_late() {
-                changes.unfinished.insert(attribute.name.clone());
-                break;
-            }
-
-            main.try_edit(attribute, &other.block, changes);
-        }
-
-        for block in main.other_identities(attribute).take(MAXIMUM_VALUES) {
-            if !main.probe.is_late() && new_key(&main.probe, block).is_some() {
-                let read = main.probe.read(block, main.written.metadata.as_deref());
-                main.record_reading(attribute, &read, changes);
-            }
-        }
+        main.try_values(index, attribute, changes);
+        main.try_other_identities(attribute, changes);
     }
 }
 
@@ -72,7 +61,7 @@ impl<'a> MainData<'a> {
     /// Returns `None` if the main block does not work with a mock, which other checks report.
     fn write(generated: &'a Generated<'a>) -> Option<Self> {
         let probe = generated.probe.with_mock(generated.context.hosted?)?;
-        let block = &generated.blocks.bases().next()?.block;
+        let block = &generated.main.block;
 
         let first = new_key(&probe, block)?;
         let written = new_key(&probe, block)?;
@@ -89,7 +78,43 @@ impl<'a> MainData<'a> {
         })
     }
 
-    /// The valid cases that change the attribute together with a secret, as another user's login does.
+    /// Tries the generated values of the attribute, whose position in the probe's list is `index`.
+    fn try_values(&self, index: usize, attribute: &Attribute, changes: &mut Changes) {
+        // A family is a block, followed by the blocks that differ from it only in this attribute.
+        let others = self
+            .generated
+            .blocks
+            .families(index)
+            .filter(|family| family[0].block == *self.block)
+            .flat_map(|family| family.into_iter().skip(1));
+
+        for other in others.take(MAXIMUM_VALUES) {
+            if changes.lost.contains_key(&attribute.name) {
+                break;
+            }
+            if self.probe.is_late() {
+                changes.unfinished.insert(attribute.name.clone());
+                break;
+            }
+
+            self.try_edit(attribute, &other.block, changes);
+        }
+    }
+
+    /// Lets another user read the data. The mock accepts another client ID, for example, only
+    /// together with that client's secret, so no edit of one attribute can show that it is
+    /// harmless. Another key is not reported here, because the secret has changed too.
+    fn try_other_identities(&self, attribute: &Attribute, changes: &mut Changes) {
+        for block in self.other_identities(attribute).take(MAXIMUM_VALUES) {
+            // Past the deadline, the offline edits that would rely on this are left out too.
+            if !self.probe.is_late() && new_key(&self.probe, block).is_some() {
+                let read = self.probe.read(block, self.written.metadata.as_deref());
+                self.record_reading(attribute, &read, changes);
+            }
+        }
+    }
+
+    /// The valid cases that differ from the main block only in this attribute and in secrets.
     fn other_identities(&self, attribute: &Attribute) -> impl Iterator<Item = &'a TrialBlock> {
         let blocks = self.generated.blocks.bases().map(|base| &base.block);
         blocks.filter(move |block| {
@@ -124,6 +149,7 @@ impl<'a> MainData<'a> {
         changes.count += 1;
 
         let name = &attribute.name;
+        // If new keys differ anyway, only another cost, hash or length shows an effect.
         if differs_in_parameters(&self.written.key, &next.key)
             || self.is_repeatable && !has_same_recipe(&self.written.key, &next.key)
         {
@@ -143,10 +169,11 @@ impl<'a> MainData<'a> {
         let is_lost = read
             .as_ref()
             .is_ok_and(|read| takes_parameter_from_block(attribute, &edit, read));
+        // An earlier value may already have a note. One is enough, but a loss replaces it.
         if !is_lost && changes.affects_reading(name) {
             return;
         }
-        let Some(problem) = problem(&edit, &read) else {
+        let Some(problem) = reading_problem(&edit, &read) else {
             return;
         };
 
@@ -170,7 +197,7 @@ fn new_key(probe: &Probe<'_>, block: &TrialBlock) -> Option<Written> {
     probe.run(block).ok()?.written
 }
 
-/// Unlike `==`, this never derives a key.
+/// Whether two keys have the same derivation steps and secrets. Unlike `==`, this derives no key.
 fn has_same_recipe(key: &KeySource, other: &KeySource) -> bool {
     match (key, other) {
         (KeySource::Recipe(key), KeySource::Recipe(other)) => {
@@ -186,8 +213,9 @@ fn takes_parameter_from_block(attribute: &Attribute, edit: &Edit<'_>, read: &Key
         return false;
     };
 
-    // Another secret may come with its own length or cost, so only a parameter that the block states
-    // is certainly the block's.
+    // The edit may name another secret of the service, which may come with its own length or cost.
+    // So the block is certainly the source only if a parameter changes from the attribute's old
+    // value to its new one, at the same position in both recipes.
     if !key.has_same_secrets(read) {
         let before = edit.before.value(attribute).map(spelling);
         let after = edit.after.value(attribute).map(spelling);
@@ -195,7 +223,8 @@ fn takes_parameter_from_block(attribute: &Attribute, edit: &Edit<'_>, read: &Key
             .any(|(old, new)| old != new && Some(old) == before && Some(new) == after);
     }
 
-    // With `choose_keys`, a salt may be a label that selects the key, so its length does not count.
+    // `differs_in_parameters` excuses another label, but counts another length of a salt. With the
+    // `choose_keys` grant, a salt may be a label that selects the key, so that alone is no loss.
     let without_salts = |recipe: &Recipe| -> Vec<_> {
         recipe
             .outline()
