@@ -1,4 +1,19 @@
-//! Checks that a new release of a key provider recovers the keys of an old one.
+//! `upgrade/old-keys`: checks that a new release of a component does not lose the data of an old
+//! one.
+//!
+//! For a key provider, the old release writes metadata, and the new one must recover the same key
+//! from it. The blocks come from three sources:
+//!
+//! - *Samples* are the case file's blocks and metadata. [`samples`] compares them.
+//! - *Configured* blocks are the operator's own, which `keyhost add` supplies.
+//! - *Generated* blocks are those that the suite derives from the old release's *main block*, the
+//!   one in `[provide]`, and from its other cases.
+//!
+//! The last two run offline, through a [`Probe`]. So if a service returns the key, the requests for
+//! it are compared instead, by the rules in [`requests`]. For an ephemeral resource, [`outputs`]
+//! compares the deterministic outputs.
+//!
+//! Throughout, `context` is that of the new release, and `previous.context` that of the old one.
 
 mod new_keys;
 mod outputs;
@@ -29,7 +44,14 @@ const NO_CASE: &str = "no case works with both releases";
 
 const NO_DESCRIPTOR: &str = "a release has no valid descriptor";
 
+/// The budget for comparing generated blocks, in cheap calls of the component.
 const BUDGET: u64 = 4_500;
+
+/// The budget for writing unusual metadata, and again for trying edits after the upgrade.
+const EXTRA_BUDGET: u64 = BUDGET / 10;
+
+/// How many values of each attribute are tried as edits after the upgrade.
+const VALUES_PER_EDIT: usize = 4;
 
 fn check(context: &Context<'_>) -> CheckResult {
     let previous = context
@@ -48,77 +70,92 @@ fn check(context: &Context<'_>) -> CheckResult {
     }
 }
 
-/// Compares the keys of the case file's samples, the operator's blocks and generated blocks.
 fn compare_keys(previous: &Previous<'_>, context: &Context<'_>) -> CheckResult {
     let old = &previous.context;
     let samples = samples::compare_samples(old, context);
+
+    // A caller of the library may supply its own `Subject`, for which there is no probe.
     if !context.is_hosted() {
-        return match samples? {
-            (_, 0) => Err(Skip::blocked(NO_CASE)),
-            (findings, count) => completed(findings, format!("{count} samples")),
-        };
+        let Compared { findings, count } = samples?;
+        if count == 0 {
+            return Err(Skip::blocked(NO_CASE));
+        }
+        return completed(findings, format!("{count} samples"));
     }
+
+    // The other blocks may be comparable even if the samples are not.
+    let (samples, why_no_samples) = match samples {
+        Ok(samples) => (samples, None),
+        Err(skip) => (Compared::default(), Some(skip)),
+    };
 
     let old_probe = old.probe().ok_or_else(|| Skip::blocked(NO_DESCRIPTOR))?;
     let new_probe = context
         .probe()
         .ok_or_else(|| Skip::blocked(NO_DESCRIPTOR))?;
-    let (mut findings, sample_count) = samples.clone().unwrap_or_default();
-    let generated = Generated::of(old);
-    let is_confirmed = sample_count > 0 && findings.is_empty();
-    let releases = Releases::new(old, old_probe, new_probe, is_confirmed);
-
-    let configured = releases.compare_configured(previous, context);
-    let own_count = configured.count;
-    let mut blocks = configured.findings;
-    let mut count = 0;
-    match generated {
-        None => context
-            .note("not covered: generated blocks, because no case works with the old release"),
-        Some(generated) if blocks.is_empty() => {
-            (blocks, count) = releases.compare_generated(context, &generated);
-        }
-        Some(_) => {}
+    let old_blocks = Generated::of(old);
+    let mut releases = Releases::new(old, old_probe, new_probe);
+    let have_samples_passed = samples.count > 0 && samples.findings.is_empty();
+    if have_samples_passed && let Some(old_blocks) = &old_blocks {
+        releases.accept_request_changes(&old_blocks.main.block);
     }
 
-    // A failing block says more than the samples that fail for the same reason.
-    if !blocks.is_empty() {
-        findings = blocks;
-    }
-    if findings.is_empty() {
-        if let Some(reason) = configured.first_uncompared {
-            return Err(Skip::Blocked(reason));
+    let (configured, first_uncompared) = releases.compare_configured(previous, context);
+    let generated = match old_blocks {
+        None => {
+            context
+                .note("not covered: generated blocks, because no case works with the old release");
+            Compared::default()
         }
-        if sample_count + count + own_count == 0 || old_probe.uses_network() && sample_count == 0 {
-            return Err(samples.err().unwrap_or_else(|| Skip::blocked(NO_CASE)));
-        }
-        new_keys::note_changes(previous, context, &releases);
-        rollback::note_if_one_way(previous, context, &releases);
-    }
-
-    let own = match own_count {
-        0 => String::new(),
-        1 => "1 configured block, ".to_owned(),
-        _ => format!("{own_count} configured blocks, "),
+        Some(_) if !configured.findings.is_empty() => Compared::default(),
+        Some(old_blocks) => releases.compare_generated(context, &old_blocks),
     };
-    completed(
-        findings,
-        format!("{own}{sample_count} samples and {count} generated keys"),
-    )
+
+    // Only one source is reported. A failing block says more than the samples that fail for the
+    // same reason.
+    let summary = summarize(configured.count, samples.count, generated.count);
+    for findings in [configured.findings, generated.findings, samples.findings] {
+        if !findings.is_empty() {
+            return completed(findings, summary);
+        }
+    }
+
+    // Nothing is lost, but the check passes only if it has covered each of the operator's blocks.
+    if let Some(reason) = first_uncompared {
+        return Err(Skip::Blocked(reason));
+    }
+    // Offline, a network component shows only its first request. Only a sample, which runs against
+    // the user's test server, shows its key.
+    let is_untested = samples.count + configured.count + generated.count == 0;
+    if is_untested || old_probe.uses_network() && samples.count == 0 {
+        return Err(why_no_samples.unwrap_or_else(|| Skip::blocked(NO_CASE)));
+    }
+
+    new_keys::note_changes(previous, context, &releases);
+    rollback::note_if_one_way(previous, context, &releases);
+    completed([], summary)
 }
 
-/// The results for the operator's blocks.
+fn summarize(configured: usize, samples: usize, generated: usize) -> String {
+    let own = match configured {
+        0 => String::new(),
+        1 => "1 configured block, ".to_owned(),
+        _ => format!("{configured} configured blocks, "),
+    };
+    format!("{own}{samples} samples and {generated} generated keys")
+}
+
+/// The results for one source of blocks.
 #[derive(Default)]
-struct Configured {
+struct Compared {
     findings: Vec<Finding>,
-    /// How many blocks were compared.
+    /// How many keys were compared.
     count: usize,
-    /// The address of a block that could not be compared, with the reason.
-    first_uncompared: Option<String>,
 }
 
 /// How the new release handles a key of the old one.
 enum Comparison {
+    /// The upgrade loses nothing.
     Same,
     /// The requests differ in a way that may be a change of the service's API.
     Moved(String),
@@ -127,60 +164,59 @@ enum Comparison {
     Lost(String),
 }
 
+/// Writes data with `old`, and reads it with `new`.
 struct Releases<'a> {
     old: &'a Probe<'a>,
     new: &'a Probe<'a>,
     tolerance: Tolerance,
-    /// For a network component, metadata that the old release wrote with the mock.
+    /// For a network component, metadata that the old release wrote with the test server.
     sample: Option<String>,
 }
 
 impl<'a> Releases<'a> {
-    /// `is_confirmed` says that the new release recovered the keys of the case file.
-    fn new(
-        context: &Context<'_>,
-        old: &'a Probe<'a>,
-        new: &'a Probe<'a>,
-        is_confirmed: bool,
-    ) -> Self {
-        let generated = Generated::of(context);
+    fn new(old_context: &Context<'_>, old: &'a Probe<'a>, new: &'a Probe<'a>) -> Self {
+        let generated = Generated::of(old_context);
         let sample = if old.uses_network()
-            && let Ok((_, first)) = context.first_response()
+            && let Ok((_, first)) = old_context.first_response()
         {
             first.decision.metadata
         } else {
             None
         };
 
-        let mut tolerance = Tolerance::new(generated.as_ref());
-        // The mock has then shown that the changes in the main block's request keep the key.
-        if let Some(main) = generated.and_then(|generated| generated.blocks.bases().next())
-            && is_confirmed
-            && old.uses_network()
-            && let [
-                Ok(KeySource::ObservedRequest(before)),
-                Ok(KeySource::ObservedRequest(after)),
-            ] = [old, new].map(|probe| probe.read(&main.block, sample.as_deref()))
-        {
-            tolerance.accept(&before, &after);
-        }
-
         Self {
             old,
             new,
-            tolerance,
+            tolerance: Tolerance::new(generated.as_ref()),
             sample,
         }
     }
 
-    /// The comparison in which the new release writes, and the old one reads.
-    fn reversed(&self, new: &Context<'_>) -> Self {
-        Self::new(new, self.new, self.old, false)
+    /// Tolerates the ways in which a network component's request for the main block has changed.
+    /// The samples must have passed: the test server has then shown that those keep the key.
+    fn accept_request_changes(&mut self, main: &TrialBlock) {
+        if !self.old.uses_network() {
+            return;
+        }
+
+        let before = self.old.read(main, self.sample.as_deref());
+        let after = self.new.read(main, self.sample.as_deref());
+        if let Ok(KeySource::ObservedRequest(before)) = before
+            && let Ok(KeySource::ObservedRequest(after)) = after
+        {
+            self.tolerance.accept(&before, &after);
+        }
     }
 
-    /// What the old release writes for a block. A network component writes nothing without a
-    /// server, so this is its request for the sample.
-    fn written(&self, block: &TrialBlock, written: Option<&Written>) -> Option<Written> {
+    /// The comparison in which the new release writes, and the old one reads.
+    fn reversed(&self, context: &Context<'_>) -> Self {
+        Self::new(context, self.new, self.old)
+    }
+
+    /// The data to compare for a block, given what the old release has `written` for it offline. A
+    /// network component writes nothing offline, so it gets the sample, and its request to read
+    /// that stands for the key.
+    fn old_data(&self, block: &TrialBlock, written: Option<&Written>) -> Option<Written> {
         if written.is_some() || !self.old.uses_network() {
             return written.cloned();
         }
@@ -191,6 +227,7 @@ impl<'a> Releases<'a> {
         })
     }
 
+    /// Reads data of the old release with the new one, under `block`.
     fn compare(&self, block: &TrialBlock, written: &Written) -> Comparison {
         let metadata = written.metadata.as_deref();
         if let Err(refusal) = self.new.check(block) {
@@ -201,6 +238,8 @@ impl<'a> Releases<'a> {
         }
 
         let comparison = match (&written.key, self.new.read(block, metadata)) {
+            // This comes before the test for equality, which ignores how the host is to read the
+            // key from a KMS's response.
             (KeySource::ObservedRequest(old), Ok(KeySource::ObservedRequest(new)))
                 if self.old.is_kms()
                     && self.new.is_kms()
@@ -225,7 +264,8 @@ impl<'a> Releases<'a> {
             _ => Comparison::Lost("the key is different".to_owned()),
         };
 
-        // keyhost never encrypts with a key that the old release cannot recover itself.
+        // The upgrade is not to blame if the old release cannot recover the key under this block
+        // either. keyhost never encrypts with a key that its own block does not recover.
         let is_lost = matches!(comparison, Comparison::Lost(_));
         if is_lost && self.old.read(block, metadata).ok().as_ref() != Some(&written.key) {
             Comparison::Same
@@ -234,8 +274,8 @@ impl<'a> Releases<'a> {
         }
     }
 
-    /// A default that the block relies on and that changes, in a component whose later requests
-    /// the suite cannot see.
+    /// An attribute of a network component that the block leaves unset, and whose default changes.
+    /// It may select the key in a later request, which the suite cannot see offline.
     fn changed_default(&self, block: &TrialBlock) -> Option<&str> {
         if !self.old.uses_network() {
             return None;
@@ -249,8 +289,14 @@ impl<'a> Releases<'a> {
         Some(&changed.name)
     }
 
-    fn compare_configured(&self, previous: &Previous<'_>, context: &Context<'_>) -> Configured {
-        let mut configured = Configured::default();
+    /// Also returns the address of the first block that could not be compared, with the reason.
+    fn compare_configured(
+        &self,
+        previous: &Previous<'_>,
+        context: &Context<'_>,
+    ) -> (Compared, Option<String>) {
+        let mut configured = Compared::default();
+        let mut first_uncompared = None;
         for (address, block) in &previous.blocks {
             if let Ok(block) = block
                 && let Err(reason) = self.old.check(block)
@@ -263,7 +309,10 @@ impl<'a> Releases<'a> {
                 continue;
             }
 
-            match block.clone().and_then(|block| self.compare_own(&block)) {
+            match block
+                .clone()
+                .and_then(|block| self.configured_problem(&block))
+            {
                 Ok(problem) => {
                     configured.count += 1;
                     if let Some(actual) = problem {
@@ -273,21 +322,19 @@ impl<'a> Releases<'a> {
                     }
                 }
                 Err(reason) => {
-                    configured
-                        .first_uncompared
-                        .get_or_insert(format!("{address}: {reason}"));
+                    first_uncompared.get_or_insert(format!("{address}: {reason}"));
                 }
             }
         }
 
-        configured
+        (configured, first_uncompared)
     }
 
     /// The problem with one of the operator's blocks. An error says why it cannot be compared.
-    fn compare_own(&self, block: &TrialBlock) -> Result<Option<String>, String> {
+    fn configured_problem(&self, block: &TrialBlock) -> Result<Option<String>, String> {
         let response = self.old.run(block).map_err(|refusal| refusal.to_string())?;
         let written = self
-            .written(block, response.written.as_ref())
+            .old_data(block, response.written.as_ref())
             .ok_or("the old release writes no metadata for it without a server")?;
 
         Ok(match self.compare(block, &written) {
@@ -299,20 +346,18 @@ impl<'a> Releases<'a> {
         })
     }
 
-    /// The findings for generated blocks, and how many keys were compared.
-    fn compare_generated(
-        &self,
-        context: &Context<'_>,
-        generated: &Generated<'_>,
-    ) -> (Vec<Finding>, usize) {
+    fn compare_generated(&self, context: &Context<'_>, generated: &Generated<'_>) -> Compared {
         let budget = Budget::new(self.new, BUDGET);
         let results = budget.map(self.old_keys(generated), |(block, written)| {
-            let written = self.written(block, written.as_ref())?;
+            let written = self.old_data(block, written.as_ref())?;
             let comparison = self.compare(block, &written);
-            // The user of a rejected block can edit it, but must then still be able to read the data.
+
+            // The new release may reject a block, such as one with a hash that it drops, if the
+            // data is readable once the user has corrected it. The main block stands for the
+            // corrected one. If it selects another key even in the old release, `compare` finds no
+            // loss.
             if matches!(comparison, Comparison::Rejected(_))
-                && let Some(main) = generated.blocks.bases().next()
-                && let Comparison::Lost(loss) = self.compare(&main.block, &written)
+                && let Comparison::Lost(loss) = self.compare(&generated.main.block, &written)
             {
                 return Some((block, Comparison::Lost(loss)));
             }
@@ -323,7 +368,7 @@ impl<'a> Releases<'a> {
         }
 
         let results: Vec<_> = results.into_iter().flatten().collect();
-        note_changes(context, generated, &results);
+        note_first_differences(context, generated, &results);
 
         let mut failures = Vec::new();
         let mut count = 0;
@@ -336,9 +381,9 @@ impl<'a> Releases<'a> {
             count += 1;
         }
 
-        let mut examples = generated.smallest(failures, |block| {
+        let mut examples = generated.smallest_failures(failures, |block| {
             let response = self.old.run(block).ok()?;
-            match self.compare(block, &self.written(block, response.written.as_ref())?) {
+            match self.compare(block, &self.old_data(block, response.written.as_ref())?) {
                 Comparison::Lost(loss) => Some(loss),
                 _ => None,
             }
@@ -351,18 +396,24 @@ impl<'a> Releases<'a> {
             let actual = format!("this block's data is unreadable after the upgrade: {loss}");
             Finding::of_block(&self.new.hcl(block), EXPECTED, actual)
         });
-        (findings.collect(), count)
+        Compared {
+            findings: findings.collect(),
+            count,
+        }
     }
 
     /// What the old release writes for generated blocks, unusual salts and other wrap responses.
+    /// `None` is kept, because [`Self::old_data`] may still have data for that block.
     fn old_keys<'b>(&self, generated: &'b Generated<'_>) -> Vec<(&'b TrialBlock, Option<Written>)> {
-        let budget = Budget::new(self.old, BUDGET / 10);
-        let mut keys: Vec<_> = generated
-            .blocks
-            .working()
-            .filter(|(trial, response)| trial.written().is_some() || response.written.is_none())
-            .map(|(trial, _)| (&trial.block, trial.written().cloned()))
-            .collect();
+        let budget = Budget::new(self.old, EXTRA_BUDGET);
+        let mut keys = Vec::new();
+        for (trial, response) in generated.blocks.working() {
+            // `Trial::written` hides a key that is too weak to encrypt, and so protects no data.
+            let is_weak = response.written.is_some() && trial.written().is_none();
+            if !is_weak {
+                keys.push((&trial.block, trial.written().cloned()));
+            }
+        }
 
         let blocks = blocks_for_salts(generated);
         let salted = Salt::all().flat_map(|salt| blocks.iter().map(move |block| (*block, salt)));
@@ -382,13 +433,14 @@ impl<'a> Releases<'a> {
     }
 
     /// Finds a cost, hash or length that the new release takes from the block when it reads the old
-    /// format, although the old release did not. That is typical of a new attribute.
+    /// format, although the old release did not. That is typical of a new attribute: its
+    /// default keeps the old keys, but a user who sets it after the upgrade loses their data.
     fn edit_after_upgrade(
         &self,
         context: &Context<'_>,
         generated: &Generated<'_>,
     ) -> Option<(TrialBlock, String)> {
-        let main = generated.blocks.bases().next()?;
+        let main = generated.main;
         let Written {
             metadata,
             key: KeySource::Recipe(key),
@@ -405,11 +457,15 @@ impl<'a> Releases<'a> {
             .iter()
             .filter(|attribute| !attribute.kind.is_hidden())
             .flat_map(|attribute| {
-                let values = new.blocks.values(attribute).into_iter().take(4);
+                let values = new
+                    .blocks
+                    .values(attribute)
+                    .into_iter()
+                    .take(VALUES_PER_EDIT);
                 values.map(|value| main.block.with(attribute, value.as_ref()))
             });
 
-        let losses = Budget::new(self.new, BUDGET / 10).map(edited, |block| {
+        let losses = Budget::new(self.new, EXTRA_BUDGET).map(edited, |block| {
             self.new.check(&block).ok()?;
             let KeySource::Recipe(read) = self.new.read(&block, metadata).ok()? else {
                 return None;
@@ -418,6 +474,7 @@ impl<'a> Releases<'a> {
             if !key.differs_in_parameters(&read) {
                 return None;
             }
+            // The upgrade is not to blame if this edit changes the key in the old release too.
             if let Ok(KeySource::Recipe(old)) = self.old.read(&block, metadata)
                 && old != *key
             {
@@ -436,7 +493,7 @@ impl<'a> Releases<'a> {
 }
 
 /// Notes the first block that the new release rejects, and the first request that has moved.
-fn note_changes(
+fn note_first_differences(
     context: &Context<'_>,
     generated: &Generated<'_>,
     results: &[(&TrialBlock, Comparison)],
@@ -448,7 +505,7 @@ fn note_changes(
         match comparison {
             Comparison::Rejected(reason) if !noted_rejection => {
                 noted_rejection = true;
-                let block = generated.changes(block);
+                let block = generated.describe(block);
                 context.note(&format!(
                     "the new release rejects {block}, which the old one accepts: {reason}"
                 ));

@@ -1,7 +1,14 @@
-//! Decides whether two releases ask a service for the same key.
+//! Decides whether two releases ask a service for the same key, without sending their requests.
 //!
-//! A release may follow a change of the service's API, so the constant parts of a URL and the names
-//! of fields may change. Every value must still be sent, and no field may be added.
+//! A release may follow a change of the service's API, so `/v1/prod/decrypt` may become
+//! `/v2/prod/unwrap`. But `prod` comes from the user's block, and may select the key. The rules:
+//!
+//! 1. Each *segment* of the old URL (a piece between delimiters) must still be sent, in the URL or
+//!    elsewhere, unless it is a constant of the API.
+//! 2. The value of each other *part* (a field, a header or the body) must still be sent, though
+//!    perhaps under a new name.
+//! 3. No field may be added, unless it is empty or its value has only moved there. A new header
+//!    counts as a field only if the new release starts to wrap keys with its value.
 
 use std::collections::BTreeSet;
 
@@ -11,13 +18,15 @@ use crate::suites::properties::Generated;
 /// The parts of a request that may change between releases.
 #[derive(Default)]
 pub(super) struct Tolerance {
-    /// The segments that the old release's URL has for every block.
+    /// The segments that may disappear: the API's constants, and those passed to [`Self::accept`].
     constants: BTreeSet<String>,
-    /// The names of the parts whose change a mock has accepted.
+    /// The parts that may change or disappear, whatever their value. See [`Self::accept`].
     accepted: BTreeSet<PartName>,
 }
 
 impl Tolerance {
+    /// Takes a segment for a constant if the old release's URL has it for every generated block.
+    /// Without generated blocks, no segment is known to be one.
     pub(super) fn new(old: Option<&Generated<'_>>) -> Self {
         let Some(old) = old else {
             return Self::default();
@@ -38,16 +47,16 @@ impl Tolerance {
             .map(str::to_owned)
             .collect();
 
-        // A generated value often extends the original one, which then seems constant.
-        if let Some(main) = old.blocks.bases().next() {
-            let values = old
-                .probe
-                .attributes
-                .iter()
-                .filter_map(|attribute| main.block.value(attribute)?.as_str());
-            for segment in values.flat_map(|value| value.split(['/', ':'])) {
-                constants.remove(segment);
-            }
+        // The blocks are generated from the case file's main block, often by extending its values.
+        // If `prod` only becomes `prod/x`, every URL has the segment `prod`, but it is no constant.
+        // A value may span several segments, as an address with a port does.
+        let values = old
+            .probe
+            .attributes
+            .iter()
+            .filter_map(|attribute| old.main.block.value(attribute)?.as_str());
+        for segment in values.flat_map(|value| value.split(['/', ':'])) {
+            constants.remove(segment);
         }
 
         Self {
@@ -56,7 +65,11 @@ impl Tolerance {
         }
     }
 
-    /// Allows the differences between two requests that are known to give the same key.
+    /// Allows the differences between two requests that are known to give the same key, because
+    /// the user's test server has returned it for both.
+    ///
+    /// That is known for only one block, while other blocks have other values. So a part that
+    /// differs is exempted by its name, for every block. Rule 3 is not relaxed.
     pub(super) fn accept(&mut self, old: &ObservedRequest, new: &ObservedRequest) {
         let before = old.segments();
         let after = new.segments();
@@ -70,8 +83,10 @@ impl Tolerance {
         self.accepted.extend(changed.map(|(name, _)| name.clone()));
     }
 
-    /// Why the new request may not return the key of the old one.
+    /// Why the new request may not return the key of the old one. `None` if it follows the rules.
     pub(super) fn loss(&self, old: &ObservedRequest, new: &ObservedRequest) -> Option<String> {
+        // A value from the metadata, such as a key version, only seems constant, because the
+        // generated blocks get the same example response.
         let is_variable = |segment: &&str| {
             !self.constants.contains(*segment) || old.stored.iter().any(|value| value == segment)
         };
@@ -93,6 +108,7 @@ impl Tolerance {
             }
 
             // A value may move only if the new request has no part with its old name.
+            // One that keeps its name must also keep its JSON type, because `3` is not `"3"`.
             let is_sent = if new.parts.iter().any(|(other, _)| other == name) {
                 new.parts.contains(&(name.clone(), value.clone()))
                     && old.integers.contains(name) == new.integers.contains(name)

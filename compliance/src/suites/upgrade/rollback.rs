@@ -1,18 +1,27 @@
-//! Runs the comparison backwards, to tell the operator if an upgrade is one-way.
+//! Tells the operator if an upgrade is *one-way*: the old release cannot read what the new one
+//! writes.
+//!
+//! A release may introduce a new format of metadata, so this is only a note. But a colleague who
+//! still has the old release could then not read the state, and reverting the pin would not help.
+//! To find out, the upgrade's comparison runs again with the releases swapped.
 
 use super::{Comparison, Releases, samples};
 use crate::context::{Context, Previous};
 use crate::generator::{Budget, TrialBlock};
 use crate::suites::properties::Generated;
 
+/// The budget for all blocks, in cheap calls of the new release.
 const BUDGET: u64 = 450;
 
 /// Adds a note if the old release cannot read what the new one writes for an existing block.
+/// `context` is that of the new release.
 pub(super) fn note_if_one_way(
     previous: &Previous<'_>,
     context: &Context<'_>,
     forward: &Releases<'_>,
 ) {
+    // The operator's blocks and generated ones run offline, where a network component writes
+    // nothing. So only the case file's main block is compared, against the user's test server.
     let loss = if forward.new.uses_network() {
         samples::loss_on_rollback(&previous.context, context)
             .map(|loss| format!("the main block: {loss}"))
@@ -27,19 +36,25 @@ pub(super) fn note_if_one_way(
     }
 }
 
-/// Names the first block whose new data is lost, and says why. The operator's blocks come first.
+/// Names the first block whose new data is lost, and says why. The operator's blocks come first,
+/// then the generated blocks that the old release accepts.
 fn first_loss(previous: &Previous<'_>, backward: &Releases<'_>) -> Option<String> {
     let mut blocks = Vec::new();
     for (address, block) in &previous.blocks {
-        blocks.extend(block.iter().map(|block| (address.clone(), block)));
+        // The forward comparison has already stopped at a block that cannot be evaluated.
+        if let Ok(block) = block {
+            blocks.push((address.clone(), block));
+        }
     }
     if let Some(generated) = Generated::of(&previous.context) {
         for (trial, _) in generated.blocks.working() {
-            blocks.push((generated.changes(&trial.block), &trial.block));
+            blocks.push((generated.describe(&trial.block), &trial.block));
         }
     }
 
-    Budget::new(backward.old, BUDGET)
+    // In `backward`, the field `old` holds the new release, which writes, and `new` the old one.
+    let writer = backward.old;
+    Budget::new(writer, BUDGET)
         .map(blocks, |(name, block)| {
             Some(format!("{name}: {}", loss(backward, block)?))
         })
@@ -48,18 +63,23 @@ fn first_loss(previous: &Previous<'_>, backward: &Releases<'_>) -> Option<String
         .next()
 }
 
+/// Why the old release cannot read what the new one writes for a block. `None` if it can, or if
+/// either release makes no key for the block.
 fn loss(backward: &Releases<'_>, block: &TrialBlock) -> Option<String> {
-    let writer = backward.old;
-    let reader = backward.new;
+    let new_release = backward.old;
+    let old_release = backward.new;
 
-    let written = writer.run(block).ok()?.written?;
+    let written = new_release.run(block).ok()?.written?;
     let Comparison::Lost(loss) = backward.compare(block, &written) else {
         return None;
     };
 
-    // The new release may send more to a KMS, such as a header, without storing anything else.
-    let own = reader.run(block).ok()?.written?;
+    // The new release may send more to a KMS, such as a header, without storing anything else. That
+    // is no loss if the old release makes the same unwrap request for the new metadata as for its
+    // own. The two are comparable, because the wrap responses come from the case files.
+    let own = old_release.run(block).ok()?.written?;
+    let metadata = written.metadata.as_deref();
     let is_read_as_own =
-        reader.is_kms() && reader.read(block, written.metadata.as_deref()).ok() == Some(own.key);
+        old_release.is_kms() && old_release.read(block, metadata).ok() == Some(own.key);
     (!is_read_as_own).then_some(loss)
 }

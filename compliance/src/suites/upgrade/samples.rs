@@ -1,10 +1,17 @@
 //! Checks that a new release of a key provider reads the metadata that an old one wrote for the
 //! blocks of its case file.
+//!
+//! One release, the *writer*, supplies a *sample* of metadata. The other, the *reader*, must
+//! recover the same key from it. The writer is the old release, except in [`loss_on_rollback`].
+//!
+//! A KMS component never gets a key here, so its unwrap request must instead still have every
+//! value that the writer takes from the metadata.
 
 use std::collections::BTreeMap;
 
 use serde_json::Value;
 
+use super::Compared;
 use crate::check::{Finding, completed};
 use crate::context::{Context, with_decryption};
 use crate::generator::unquoted;
@@ -12,35 +19,57 @@ use crate::kms::StoredParts;
 use crate::skip::Skip;
 use crate::subject::{FailureKind, Kms, Settings};
 
-/// Metadata that the old release can read, and the attributes of the block that it belongs to.
+/// Metadata that the writer can read, and the attributes of the block that it belongs to.
 struct Sample<'a> {
     name: &'a str,
     attributes: &'a BTreeMap<String, Value>,
     metadata: Option<String>,
 }
 
-/// The findings for the samples of the old release, and how many could be compared.
-pub(super) fn compare_samples(
-    old: &Context<'_>,
-    new: &Context<'_>,
-) -> Result<(Vec<Finding>, usize), Skip> {
+impl Sample<'_> {
+    fn finding(&self, actual: String) -> Finding {
+        let metadata = self.metadata.as_deref().unwrap_or("(none)");
+        let case = format!("{} {:.200}", self.name, metadata);
+        Finding::new(case, "the same key", actual)
+    }
+}
+
+/// What the reader makes of a sample.
+enum Recovery {
+    SameKey,
+    /// What it gives instead of the key.
+    Lost(String),
+}
+
+/// Compares each sample of the old release. Skips if that release gives no new key for its
+/// `[provide]` block.
+pub(super) fn compare_samples(old: &Context<'_>, new: &Context<'_>) -> Result<Compared, Skip> {
     if old.cases().is_err() && new.cases().is_err() {
         return Err(Skip::blocked("neither release has a case file"));
     }
 
     let samples = samples(old)
         .map_err(|skip| Skip::Blocked(format!("for the old release, {}", skip.reason())))?;
-    let results: Vec<_> = new
-        .until_timeout(&samples)
-        .filter_map(|sample| compare(old, new, sample))
-        .collect();
+    let mut findings = Vec::new();
+    let mut count = 0;
+    for sample in new.until_timeout(&samples) {
+        let Some(recovery) = compare(old, new, sample) else {
+            continue;
+        };
 
-    let count = results.len();
-    let (findings, _) = completed(results.into_iter().filter_map(Result::err), "")?;
-    Ok((findings, count))
+        count += 1;
+        if let Recovery::Lost(actual) = recovery {
+            findings.push(sample.finding(actual));
+        }
+    }
+
+    // `completed` drops repeated findings, and limits their number.
+    let (findings, _summary) = completed(findings, "")?;
+    Ok(Compared { findings, count })
 }
 
-/// Why the old release does not recover a key that the new one makes for the old main block.
+/// Why the old release does not recover a key that the new one makes for the old `[provide]`
+/// block. `None` if it does recover it, or if the releases cannot be compared.
 pub(super) fn loss_on_rollback(old: &Context<'_>, new: &Context<'_>) -> Option<String> {
     let (case, _) = old.provide_case().ok()?;
     let settings = new.settings(&case.attributes).ok()?;
@@ -50,8 +79,10 @@ pub(super) fn loss_on_rollback(old: &Context<'_>, new: &Context<'_>) -> Option<S
         metadata: new.subject.decide(&settings, None).ok()?.metadata,
     };
 
-    let finding = compare(new, old, &sample)?.err()?;
-    Some(finding.actual)
+    match compare(new, old, &sample)? {
+        Recovery::SameKey => None,
+        Recovery::Lost(actual) => Some(sample.finding(actual).actual),
+    }
 }
 
 /// Collects fresh metadata from the old release, and the valid metadata of its cases. Fails if
@@ -78,75 +109,72 @@ fn samples<'a>(old: &Context<'a>) -> Result<Vec<Sample<'a>>, Skip> {
     Ok(samples)
 }
 
-/// Checks that the new release recovers the same key from a sample as the old release. Returns
-/// `None` if the releases cannot be compared on this sample.
-fn compare(
-    old: &Context<'_>,
-    new: &Context<'_>,
-    sample: &Sample<'_>,
-) -> Option<Result<(), Finding>> {
-    let before = with_decryption(&old.settings(sample.attributes).ok()?);
+/// Returns `None` if the releases cannot be compared on this sample.
+fn compare(writer: &Context<'_>, reader: &Context<'_>, sample: &Sample<'_>) -> Option<Recovery> {
+    // A block may take its input from another provider, which must then offer a decryption key.
+    let before = with_decryption(&writer.settings(sample.attributes).ok()?);
 
-    // If the new release rejects the sample's attributes, for example because they were renamed,
-    // use the attributes in the `[provide]` section of its own case file as the closest equivalent.
-    let same_block = new
+    // If the reader rejects the sample's attributes, for example because they were renamed, the
+    // `[provide]` block of its own case file is the closest substitute.
+    let same_block = reader
         .settings(sample.attributes)
         .ok()
-        .filter(|settings| new.subject.build(settings).is_ok());
-    let is_same_block = same_block.is_some();
-    let block = same_block.or_else(|| new.provide_case().ok().map(|(_, settings)| settings))?;
+        .filter(|settings| reader.subject.build(settings).is_ok());
+    let is_substitute = same_block.is_none();
+    let block = same_block.or_else(|| reader.provide_case().ok().map(|(_, settings)| settings))?;
     let after = with_decryption(&block);
 
     let metadata = sample.metadata.as_deref();
-    let problem = match (old.subject.kms(), new.subject.kms()) {
-        (Some(old), Some(new)) => lost_part(old, &before, new, &after, metadata?)?,
+    match (writer.subject.kms(), reader.subject.kms()) {
+        (Some(writer), Some(reader)) => {
+            compare_requests(writer, &before, reader, &after, metadata?)
+        }
         (None, None) => {
-            let key = old.subject.provide(&before, metadata).ok()?.key;
-            match new.subject.provide(&after, metadata) {
-                Ok(provided) if provided.key == key => None,
+            let key = writer.subject.provide(&before, metadata).ok()?.key;
+            match reader.subject.provide(&after, metadata) {
+                Ok(provided) if provided.key == key => Some(Recovery::SameKey),
+                // This error is about the metadata, so it counts even under a substitute. Any other
+                // result may be due to the substitute's attributes.
                 Err(failure) if failure.kind == FailureKind::InvalidMetadata => {
-                    Some(failure.to_string())
+                    Some(Recovery::Lost(failure.to_string()))
                 }
-                _ if !is_same_block => return None,
-                Ok(_) => Some("a different key".to_owned()),
-                Err(failure) => Some(failure.to_string()),
+                _ if is_substitute => None,
+                Ok(_) => Some(Recovery::Lost("a different key".to_owned())),
+                Err(failure) => Some(Recovery::Lost(failure.to_string())),
             }
         }
-        _ => return None,
-    };
-
-    let case = format!("{} {:.200}", sample.name, metadata.unwrap_or("(none)"));
-    Some(match problem {
-        Some(actual) => Err(Finding::new(case, "the same key", actual)),
-        None => Ok(()),
-    })
+        // A request cannot be compared with a key. Such a pair does not pass for that: the caller
+        // goes on to other blocks, and skips the check if nothing was compared.
+        (Some(_), None) | (None, Some(_)) => None,
+    }
 }
 
-/// Describes a stored value that the old release sends in its unwrap request and the new release
-/// does not. Returns `Some(None)` if there is none, and `None` if the requests cannot be compared.
+/// Checks that the reader's unwrap request has each stored value that the writer's has. URLs and
+/// field names may change with the service's API, and the operator approves those changes.
 ///
-/// URLs and field names may change with the service's API, and the operator approves those changes.
-/// But every value that the old release took from the metadata must still be sent.
-fn lost_part(
-    old: &dyn Kms,
+/// Returns `None` if either release rejects its block or has no valid description of its service,
+/// or if the writer itself rejects the metadata.
+fn compare_requests(
+    writer: &dyn Kms,
     before: &Settings,
-    new: &dyn Kms,
+    reader: &dyn Kms,
     after: &Settings,
     metadata: &str,
-) -> Option<Option<String>> {
-    let StoredParts { fields, version } = old.stored_parts(before, metadata)?.ok()?;
-    let kept = match new.stored_parts(after, metadata)? {
+) -> Option<Recovery> {
+    let StoredParts { fields, version } = writer.stored_parts(before, metadata)?.ok()?;
+    let kept = match reader.stored_parts(after, metadata)? {
         Ok(kept) => kept,
-        Err(failure) => return Some(Some(failure.to_string())),
+        Err(failure) => return Some(Recovery::Lost(failure.to_string())),
     };
     if version.is_some() && version != kept.version {
-        return Some(Some("a request for another key version".to_owned()));
+        return Some(Recovery::Lost(
+            "a request for another key version".to_owned(),
+        ));
     }
 
-    // A stored value need not be sent if it equals a field of the old wrap request, because it then
-    // came from the block's attributes. A `kms-provider-v2` release declares such values in
-    // `fixed_unwrap_fields` instead.
-    let description = old.description(before)?;
+    // A stored value need not be sent if it equals a field of the writer's wrap request, because it
+    // then came from the block's attributes.
+    let description = writer.description(before)?;
     let is_from_block = |value: &String| {
         description["wrap_fields"]
             .as_object()
@@ -155,7 +183,8 @@ fn lost_part(
             .any(|(_, other)| other == value)
     };
 
-    let fixed = new.description(after)?["fixed_unwrap_fields"].take();
+    // A `kms-provider-v2` release may also send a value as one of its `fixed_unwrap_fields`.
+    let fixed = reader.description(after)?["fixed_unwrap_fields"].take();
     let fixed = fixed
         .as_object()
         .into_iter()
@@ -163,7 +192,7 @@ fn lost_part(
         .map(|(name, value)| (name.clone(), unquoted(value)));
     let sent: Vec<_> = kept.fields.into_iter().chain(fixed).collect();
 
-    // A value may move to another field only if the new request has no field with its old name.
+    // A value may move to another field only if the reader sends no field with its old name.
     let is_sent = |name: &String, value: &String| match sent.iter().find(|(other, _)| other == name)
     {
         Some((_, other)) => other == value,
@@ -173,5 +202,10 @@ fn lost_part(
     let lost = fields
         .iter()
         .find(|(name, value)| !is_sent(name, value) && !is_from_block(value));
-    Some(lost.map(|(name, _)| format!("a request without the stored value of `{name}`")))
+    Some(match lost {
+        Some((name, _)) => {
+            Recovery::Lost(format!("a request without the stored value of `{name}`"))
+        }
+        None => Recovery::SameKey,
+    })
 }
