@@ -1,9 +1,17 @@
 //! Derives failures from the examples of a helper or lease, because authors rarely write them. The
 //! `secrecy` and `service-failure` checks and `ephemeral/revokes` report the results.
 //!
-//! A variation repeats a successful example with one change. Either an outage begins at one request
-//! and lasts, or one string, number or time of a response becomes `""`, 0 or the year 1970.
+//! An *example* is an `[[example]]` of the case file, which lists a component's requests and the
+//! service's responses. It uses the case file's *main block*, perhaps with other attributes. A
+//! *variation* repeats a successful example with one [`Change`], and a submodule judges the run:
+//!
+//! - The service rejects every request from some point on, with 401 or 403 ([`rejections`]).
+//! - The service has an outage from some point on ([`outages`]).
+//! - One string, number or time of a response becomes `""`, 0 or the year 1970 ([`revocation`]).
+//!
+//! [`leaks`] searches every run for secrets, including that of the unchanged example.
 
+mod leaks;
 mod outages;
 mod rejections;
 mod revocation;
@@ -21,8 +29,8 @@ use crate::check::Finding;
 use crate::context::Context;
 use crate::generator::Probe;
 use crate::interruption::{Interruption, OUTAGES, REJECTIONS};
-use crate::leak::{self, Public};
-use crate::recorded::{Leaks, Variations};
+use crate::leak::Public;
+use crate::recorded::Variations;
 use crate::service::{Field, Variation};
 use crate::subject::Settings;
 use run::Run;
@@ -32,10 +40,10 @@ pub(super) use rejections::note_hidden_rejections;
 pub(super) use sent_secrets::ExampleSecret;
 
 /// The maximum number of variations of all examples together.
-const BUDGET: usize = 400;
+const MAXIMUM_VARIATIONS: usize = 400;
 
 /// How many variations run even if the generated blocks have used up their time.
-const MINIMUM: usize = 24;
+const MINIMUM_VARIATIONS: usize = 24;
 
 /// Runs the examples and their variations on the first call.
 pub(super) fn results<'a>(context: &'a Context<'_>) -> &'a Variations {
@@ -52,6 +60,8 @@ fn run_all(context: &Context<'_>) -> Variations {
         .iter()
         .filter(|example| !example.http.is_empty())
         .collect();
+    // Successful examples come first, and among them those of the main block. The first one that
+    // runs supplies `usual_secrets`.
     examples.sort_by_key(|example| (example.has_failure(), !example.attributes.is_empty()));
 
     let mut results = Variations::default();
@@ -67,14 +77,16 @@ fn run_all(context: &Context<'_>) -> Variations {
             continue;
         };
 
-        // A failing call may never mark the token of its response as a secret.
+        // A failing call may never mark the token of its response as a secret, so every example is
+        // also searched for the secrets of the first.
         let usual = usual_secrets.get_or_insert_with(|| original.secrets.clone());
         original.secrets.extend(usual.iter().cloned());
-        original.search(&original.run, &original.name(), &mut results);
-        original.review_public_parts(&mut results.in_results);
+        leaks::search(&original, &original.run, &original.name(), &mut results);
+        leaks::review_public_parts(&original, &mut results.in_results);
 
+        // Each successful example gets an equal share of what the earlier ones have left.
         if !example.has_failure() {
-            let share = (BUDGET - results.count).div_ceil(waiting);
+            let share = (MAXIMUM_VARIATIONS - results.count).div_ceil(waiting);
             original.vary(share, &mut results);
             waiting -= 1;
         }
@@ -88,7 +100,9 @@ struct Original<'a> {
     example: &'a Example,
     settings: Settings,
     run: Run,
+    /// The secrets to search for in every run of this example.
     secrets: BTreeSet<Vec<u8>>,
+    /// The text that may be shown, even if a secret overlaps with it.
     public: Public,
 }
 
@@ -114,8 +128,8 @@ impl<'a> Original<'a> {
     /// Runs at most `share` variations.
     fn vary(&self, share: usize, results: &mut Variations) {
         for (index, change) in self.changes().enumerate() {
-            let is_late =
-                results.count >= MINIMUM && self.context.probe().is_some_and(Probe::is_late);
+            let is_late = results.count >= MINIMUM_VARIATIONS
+                && self.context.probe().is_some_and(Probe::is_late);
             if index == share || is_late || self.context.has_timed_out() {
                 results.is_partial = true;
                 return;
@@ -125,6 +139,7 @@ impl<'a> Original<'a> {
             self.try_change(&change, results);
         }
 
+        // Every variation has run, so the checks need not try rejections with this block again.
         results.covers_main_block |= self.example.attributes.is_empty();
     }
 
@@ -138,7 +153,7 @@ impl<'a> Original<'a> {
             return;
         };
         let case = format!("{}, if {change}", self.name());
-        self.search(&run, &case, results);
+        leaks::search(self, &run, &case, results);
 
         match *change {
             Change::Rejection(interruption) => {
@@ -149,6 +164,7 @@ impl<'a> Original<'a> {
             Change::Outage(interruption) => {
                 outages::judge(self, interruption, &run, &case, results)
             }
+            // `open` may refuse the empty value, but the service has already issued the lease.
             Change::Emptied(field) => {
                 if let Some(request) = revocation::omitted(self, field, &run) {
                     results.abandoned.push(Finding::new(
@@ -161,7 +177,8 @@ impl<'a> Original<'a> {
         }
     }
 
-    /// The outages come last, because the other checks can try them with the main block.
+    /// The outages come last, where a small share cuts them off first, because the
+    /// `service-failure` checks also try outages with the main block on their own.
     fn changes(&self) -> impl Iterator<Item = Change<'_>> {
         let traffic = &self.run.traffic;
         let rejections = Interruption::all(&REJECTIONS, traffic.requests).map(Change::Rejection);
@@ -172,158 +189,6 @@ impl<'a> Original<'a> {
             .filter(|field| field.value != emptied(&field.value))
             .map(Change::Emptied);
         rejections.chain(fields).chain(outages)
-    }
-
-    /// Searches the errors, plain outputs and log of a run.
-    fn search(&self, run: &Run, case: &str, results: &mut Variations) {
-        let calls = &run.calls;
-        let search = |text: &str, leak: String, leaks: &mut Leaks| {
-            let secrets = self.secrets.union(&calls.secrets);
-            for secret in self.context.until_timeout(secrets) {
-                if !self.is_leak(text, secret) || self.is_unknown_in(run, secret) {
-                    continue;
-                }
-
-                if self.is_repeated_by_service(secret) {
-                    leaks.notes.insert(format!(
-                        "{} shows a secret that the service's error response repeats",
-                        self.name()
-                    ));
-                } else if leak::resembles_word(secret) {
-                    leaks.has_unclear_match = true;
-                    leaks.notes.insert(format!(
-                        "{} shows a secret that may be an ordinary word; give it a random value",
-                        self.name()
-                    ));
-                } else {
-                    let finding = Finding::new(case, "no secret", &leak);
-                    leaks.findings.entry(leak.clone()).or_insert(finding);
-                }
-            }
-        };
-
-        let advice = "quote neither a credential nor a successful response";
-        for call in &calls.all {
-            if let Some(failure) = &call.failure {
-                let leak = format!("a secret in the error of `{}`; {advice}", call.name);
-                search(&failure.message, leak, &mut results.in_results);
-            }
-
-            let leak = format!("a secret in the log of `{}`; {advice}", call.name);
-            search(&call.log, leak, &mut results.in_log);
-        }
-        for (name, value) in &calls.plain_outputs {
-            let leak = leak::in_output(name);
-            search(&value.to_string(), leak, &mut results.in_results);
-        }
-
-        self.search_for_credentials(run, case, results);
-    }
-
-    /// Searches the errors and log of a run for the credentials that only its requests identify.
-    fn search_for_credentials(&self, run: &Run, case: &str, results: &mut Variations) {
-        let calls = &run.calls;
-        let credentials: Vec<_> = calls
-            .credentials
-            .union(&self.run.calls.credentials)
-            .filter(|credential| !self.secrets.contains(*credential))
-            .filter(|credential| !calls.secrets.contains(*credential))
-            .filter(|credential| !self.is_repeated_by_service(credential))
-            .collect();
-        let search = |text: &str, place: String, leaks: &mut Leaks| {
-            let is_shown = self
-                .context
-                .until_timeout(&credentials)
-                .any(|credential| self.public.is_whole_leak(text, credential));
-            if is_shown {
-                let leak = format!("{} in {place}", leak::CREDENTIAL);
-                let finding = Finding::new(case, "no secret", &leak);
-                leaks.findings.entry(leak).or_insert(finding);
-            }
-        };
-
-        for call in &calls.all {
-            if let Some(failure) = &call.failure {
-                let place = format!("the error of `{}`", call.name);
-                search(&failure.message, place, &mut results.in_results);
-            }
-
-            let place = format!("the log of `{}`", call.name);
-            search(&call.log, place, &mut results.in_log);
-        }
-    }
-
-    /// Only the author knows whether a stated output is the public part of a secret, such as its
-    /// ID. It is not if too little else remains, such as `Bearer `.
-    fn review_public_parts(&self, leaks: &mut Leaks) {
-        let calls = &self.run.calls;
-        for (name, value) in &calls.plain_outputs {
-            if self.settings.attributes.values().any(|own| own == value) {
-                continue;
-            }
-
-            let text = value.as_str().unwrap_or_default();
-            let remainder = self
-                .context
-                .until_timeout(&calls.secrets)
-                .filter(|secret| !self.is_response(secret) && !self.public.is_leak(text, secret))
-                .filter_map(|secret| leak::length_beside(text, secret))
-                .min();
-            match remainder {
-                None => {}
-                Some(..leak::MINIMUM_LENGTH) => {
-                    let leak = format!(
-                        "nearly all of a secret in the plain output `{name}`; make that output secret"
-                    );
-                    let finding = Finding::new(self.name(), "no secret", &leak);
-                    leaks.findings.entry(leak).or_insert(finding);
-                }
-                Some(_) => {
-                    leaks.notes.insert(format!("the plain output `{name}` is a part of a secret; check that this part is public"));
-                }
-            }
-        }
-    }
-
-    fn is_leak(&self, text: &str, secret: &[u8]) -> bool {
-        // This comes first, because searching for each fragment of a long secret is slow.
-        if self.is_response(secret) && !leak::contains_whole(text, secret) {
-            return false;
-        }
-        self.public.is_leak(text, secret)
-    }
-
-    /// An output may hold a whole response, parts of which are public, such as a warning.
-    fn is_response(&self, secret: &[u8]) -> bool {
-        !self.is_configured(secret)
-            && serde_json::from_slice::<Value>(secret).is_ok_and(|value| value.is_object())
-    }
-
-    /// Whether the secret is in a response that this run never got, so that a match is a coincidence.
-    fn is_unknown_in(&self, run: &Run, secret: &[u8]) -> bool {
-        let text = String::from_utf8_lossy(secret);
-        let is_received_by = |run: &Run| {
-            run.traffic
-                .fields
-                .iter()
-                .filter_map(|field| field.value.as_str())
-                .any(|value| value.contains(&*text))
-        };
-        !run.calls.secrets.contains(secret) && is_received_by(&self.run) && !is_received_by(run)
-    }
-
-    fn is_repeated_by_service(&self, secret: &[u8]) -> bool {
-        // Some services reject a credential with status 200.
-        let is_rejected = self.example.has_failure() && self.is_configured(secret);
-        self.example
-            .http
-            .iter()
-            .filter(|entry| is_rejected || !entry.status.is_success())
-            .any(|entry| self.public.is_leak(&entry.response, secret))
-    }
-
-    fn is_configured(&self, secret: &[u8]) -> bool {
-        self.settings.secrets.iter().any(|(_, own)| own == secret)
     }
 }
 
@@ -336,9 +201,11 @@ enum Change<'a> {
 }
 
 impl Change<'_> {
+    /// The instruction that makes the simulated service apply this change.
     fn variation(&self) -> Variation {
         match *self {
             Self::Rejection(interruption) | Self::Outage(interruption) => {
+                // The failing requests never reach the service.
                 interruption.losing_requests()
             }
             Self::Emptied(field) => Variation::replacing(field, emptied(&field.value)),

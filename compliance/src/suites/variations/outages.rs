@@ -1,4 +1,10 @@
-//! Judges how the calls of an example handle an outage.
+//! Judges how a credentials helper or lease handles an outage, when the suite repeats a successful
+//! `[[example]]` of the case file and lets the service fail from some request on.
+//!
+//! A call that needs a failed request must return an error. A trap is always a finding. A call that
+//! succeeds anyway *hides* the outage. The `service-failure` checks fail a component for that
+//! themselves, with the case file's main block. So this module looks for it only in an example that
+//! overrides attributes, and only notes it, because a fallback may be those attributes' purpose.
 
 use super::Original;
 use super::run::{Call, Run};
@@ -9,8 +15,7 @@ use crate::interruption::Interruption;
 use crate::recorded::Variations;
 use crate::subject::{FailureKind, Settings};
 
-/// Returns the traps. An outage that only an example's own block hides is a note, because that may
-/// be the purpose of its attributes.
+/// Adds the notes about hidden outages to the running check, and returns the findings about traps.
 pub(crate) fn report_outages(context: &Context<'_>) -> Vec<Finding> {
     let results = super::results(context);
     for note in results.hidden_outages.values() {
@@ -19,6 +24,8 @@ pub(crate) fn report_outages(context: &Context<'_>) -> Vec<Finding> {
     results.traps.clone()
 }
 
+/// Records the traps of the `varied` run, and the example's first hidden outage. `case` names the
+/// run in messages.
 pub(super) fn judge(
     original: &Original<'_>,
     interruption: Interruption,
@@ -31,6 +38,7 @@ pub(super) fn judge(
         return;
     }
     let example = original.example;
+    let overrides_attributes = !example.attributes.is_empty();
 
     for call in &varied.calls.all {
         let name = call.name;
@@ -41,8 +49,7 @@ pub(super) fn judge(
                     .traps
                     .push(Finding::new(case, expected, failure.to_string()));
             }
-        } else if !example.attributes.is_empty() && is_hidden(original, interruption, varied, call)
-        {
+        } else if overrides_attributes && is_hidden(original, interruption, varied, call) {
             let note = format!(
                 "{case}: `{name}` returns no error, so the user does not learn of the failure"
             );
@@ -51,23 +58,30 @@ pub(super) fn judge(
     }
 }
 
-/// Whether a successful call needed a request that failed. A later request, such as a logout, may
-/// be optional.
+/// Whether a call that succeeded should have reported the outage.
 fn is_hidden(
     original: &Original<'_>,
     interruption: Interruption,
     varied: &Run,
     call: &Call,
 ) -> bool {
-    let Some(answer) = &varied.calls.answer else {
-        return !call.requests.is_empty() && call.requests.start >= interruption.after;
-    };
-
-    varied.calls.answer != original.run.calls.answer
-        && !intended_fallbacks(original.context, &original.settings).contains(&answer.as_str())
+    match &varied.calls.answer {
+        // A helper's answer is the source of its token. The helper hides the outage if it switches
+        // to another source, unless the author has stated that.
+        Some(answer) => {
+            varied.calls.answer != original.run.calls.answer
+                && !intended_fallbacks(original.context, &original.settings)
+                    .contains(&answer.as_str())
+        }
+        // A lease's call hides the outage if even its first request failed. A later request, such
+        // as a logout, may be optional. Requests are numbered from the start of the run, and the
+        // first `interruption.after` of them succeed.
+        None => !call.requests.is_empty() && call.requests.start >= interruption.after,
+    }
 }
 
-/// The answers that the examples of a block state for a failing service.
+/// The answers, such as `stored`, that a helper may give during an outage. An example permits one
+/// by stating it for a failing service, but only for a block with that example's attributes.
 pub(crate) fn intended_fallbacks(context: &Context<'_>, settings: &Settings) -> Vec<&'static str> {
     context
         .examples

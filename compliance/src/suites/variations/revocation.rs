@@ -1,4 +1,12 @@
-//! Decides whether a varied run of an example has abandoned a credential that the service issued.
+//! Decides whether a lease has abandoned a credential that the service issued.
+//!
+//! If `open` returns an error, keyhost never calls `close`. So an `open` that rejects an empty
+//! secret or a duration of zero must first revoke the lease, with the request that `close` would
+//! send. Otherwise, the credential stays valid until it expires.
+//!
+//! The *usual* run is that of an `[[example]]` as the author wrote it, and shows which request
+//! revokes. A *varied* run repeats it with one change, such as an emptied field of a response. The
+//! example's `http` *entries* list the expected requests, and identify a request across runs.
 
 use super::Original;
 use super::run::Run;
@@ -12,18 +20,25 @@ const MINIMUM_ID_LENGTH: usize = 3;
 /// How many values of a response are tried as IDs, which bounds the time.
 const MAXIMUM_IDS: usize = 100;
 
-/// The revoking request that the `varied` run should have sent after `field` was emptied.
+/// The revoking request that `open` should have sent in the `varied` run, in which `field` was
+/// emptied. `None` if it sent that request, or if the suite cannot be sure that it had to.
 pub(super) fn omitted<'a>(original: &Original<'a>, field: &Field, varied: &Run) -> Option<&'a str> {
-    let run = &original.run;
-    // A request that the example lacks may be another way to revoke.
-    if !varied.calls.is_refused || varied.entries.contains(&None) {
+    let usual = &original.run;
+    // The rule is for an `open` that returns an error. After one that succeeds, `close` revokes.
+    if !varied.calls.is_refused {
         return None;
     }
-    if !run.calls.have_succeeded() || !is_revocable_without(original, field) {
+    // A request that matches no entry may be another way to revoke.
+    if varied.entries.contains(&None) {
+        return None;
+    }
+    if !usual.calls.have_succeeded() || !is_revocable_without(original, field) {
         return None;
     }
 
-    let revocation = Revocation::of(run)?;
+    // `open` may have stopped before anything was issued. Each of its requests matched an entry and
+    // so got one response, which makes the two counts comparable.
+    let revocation = Revocation::of(usual)?;
     let is_issued = varied.entries.len() > revocation.issuing_response;
     if !is_issued || revocation.is_in(varied) {
         return None;
@@ -34,13 +49,15 @@ pub(super) fn omitted<'a>(original: &Original<'a>, field: &Field, varied: &Run) 
 }
 
 /// Whether the `usual` run revokes its lease, but no such request of the `varied` run got through.
+/// Unlike [`omitted`], this is for a run in which the service rejects the requests of `close`.
 pub(super) fn is_missing(usual: &Run, varied: &Run) -> bool {
     Revocation::of(usual)
         .is_some_and(|revocation| !revocation.entries.is_empty() && !revocation.is_in(varied))
 }
 
-/// Whether `field` is the declared duration, or a secret output that `close` does not need. Only
-/// the service knows whether another empty field means that nothing was issued.
+/// Whether the rule applies to `field`: it is the duration that the case file declares in
+/// `granted_duration`, or a secret output that `close` does not need. Only the service knows
+/// whether another empty field means that nothing was issued.
 fn is_revocable_without(original: &Original<'_>, field: &Field) -> bool {
     if let Some(declared) = original.context.declared() {
         if declared.no_revocation {
@@ -56,6 +73,7 @@ fn is_revocable_without(original: &Original<'_>, field: &Field) -> bool {
     is_secret_output(&original.run, field) && !affects_closing(original, field)
 }
 
+/// Whether `open` received the field, and returned its value as a secret output.
 fn is_secret_output(run: &Run, field: &Field) -> bool {
     let value = unquoted(&field.value).into_bytes();
     field.response < run.calls.requests_of_open
@@ -66,7 +84,9 @@ fn is_secret_output(run: &Run, field: &Field) -> bool {
             .any(|(_, secret)| *secret == value)
 }
 
-/// Tries another value, because `close` may encode this one or sign with it.
+/// Whether `close` needs the field. It may encode the value or sign with it, so this runs the
+/// example with another value instead of searching the requests. If the example cannot run, the
+/// field counts as needed, which avoids a finding.
 fn affects_closing(original: &Original<'_>, field: &Field) -> bool {
     let other = unquoted(&field.value) + "0000";
     let variation = Variation::replacing(field, other.into());
@@ -79,7 +99,8 @@ fn affects_closing(original: &Original<'_>, field: &Field) -> bool {
     .is_none_or(|run| closing_bytes(&run) != closing_bytes(&original.run))
 }
 
-/// The bytes of the requests of `close`, sorted because headers may come in any order.
+/// The bytes of the requests of `close`, sorted because headers may come in any order. That is
+/// coarse, but a longer value or another signature still changes which bytes there are.
 fn closing_bytes(run: &Run) -> Vec<u8> {
     let mut bytes: Vec<_> = run
         .traffic
@@ -94,51 +115,46 @@ fn closing_bytes(run: &Run) -> Vec<u8> {
 
 /// How an example's lease is issued and revoked, among requests such as a login and a logout.
 struct Revocation {
-    /// The last response of `open` with a secret output or with an ID that `close` sends. Without
-    /// such an ID, it is the very last one.
+    /// The index of the last response of `open` with a secret output or with an ID that `close`
+    /// sends. Without such an ID, it is the very last response of `open`.
     issuing_response: usize,
-    /// The `http` entries of `close` with such an ID, or else all of them.
+    /// The `http` entries of `close` with such an ID, or else all of them. Empty if `close` sends
+    /// nothing.
     entries: Vec<usize>,
 }
 
 impl Revocation {
+    /// Returns `None` if `open` got no response.
     fn of(run: &Run) -> Option<Self> {
-        let sent = &run.traffic.sent;
         let closing = || {
-            sent.iter()
-                .zip(&run.entries)
-                .skip(run.calls.requests_before_close)
+            let requests = run.traffic.sent.iter().zip(&run.entries);
+            requests.skip(run.calls.requests_before_close)
         };
 
+        // The search goes backwards, because `close` may also send a value of an earlier response,
+        // such as the token of a login.
         for response in (0..run.calls.requests_of_open).rev() {
-            let known = sent.get(..=response)?.concat();
-            let ids: Vec<_> = run
-                .traffic
-                .fields
-                .iter()
-                .filter(|field| field.response == response)
-                .take(MAXIMUM_IDS)
-                .map(|field| unquoted(&field.value))
-                .filter(|value| value.len() >= MINIMUM_ID_LENGTH && !known.contains(value))
-                .collect();
+            let ids = possible_ids(run, response)?;
             let entries: Vec<_> = closing()
                 .filter(|(request, _)| ids.iter().any(|id| contains_whole(request, id.as_bytes())))
                 .filter_map(|(_, entry)| *entry)
                 .collect();
-
-            if !entries.is_empty() {
-                let issuing_response = run
-                    .traffic
-                    .fields
-                    .iter()
-                    .filter(|field| is_secret_output(run, field))
-                    .map(|field| field.response)
-                    .fold(response, usize::max);
-                return Some(Self {
-                    issuing_response,
-                    entries,
-                });
+            if entries.is_empty() {
+                continue;
             }
+
+            // The secret may arrive after the ID, in a response of its own.
+            let issuing_response = run
+                .traffic
+                .fields
+                .iter()
+                .filter(|field| is_secret_output(run, field))
+                .map(|field| field.response)
+                .fold(response, usize::max);
+            return Some(Self {
+                issuing_response,
+                entries,
+            });
         }
 
         Some(Self {
@@ -147,10 +163,26 @@ impl Revocation {
         })
     }
 
+    /// Whether the run has sent any of the revoking requests.
     fn is_in(&self, run: &Run) -> bool {
         run.entries
             .iter()
             .flatten()
             .any(|entry| self.entries.contains(entry))
     }
+}
+
+/// The values of a response that may identify the lease. A value that the component had already
+/// sent is only an echo. Returns `None` if the run has no such response.
+fn possible_ids(run: &Run, response: usize) -> Option<Vec<String>> {
+    let already_sent = run.traffic.sent.get(..=response)?.concat();
+    let ids = run
+        .traffic
+        .fields
+        .iter()
+        .filter(|field| field.response == response)
+        .take(MAXIMUM_IDS)
+        .map(|field| unquoted(&field.value))
+        .filter(|value| value.len() >= MINIMUM_ID_LENGTH && !already_sent.contains(value));
+    Some(ids.collect())
 }

@@ -21,7 +21,8 @@ pub(super) struct Run {
 }
 
 impl Run {
-    /// Returns `None` if the example is not for this kind of component.
+    /// Returns `None` if the example is not for this kind of component, or if an ephemeral resource
+    /// cannot be configured with `settings`.
     pub(super) fn new(
         context: &Context<'_>,
         example: &Example,
