@@ -1,8 +1,17 @@
-//! What a suggested command must repeat from the running one, in order to act on the same keys and
-//! states.
+//! Completes the commands that messages suggest, so that they act on the right keys and states.
 //!
-//! Messages contain plain commands, such as `keyhost rekey`. [`crate::stderr`] completes those in
-//! the advice of errors and warnings. Any other output goes through [`Advice::complete`].
+//! A message holds a plain command, such as `keyhost team retire`. If the user ran
+//! `keyhost --var env=prod team rotate`, that would act on another environment's key. So keyhost
+//! prints `keyhost --var env=prod team retire`.
+//!
+//! [`Advice`] holds what a suggested command must repeat. [`current`] returns that of the running
+//! command, and the builders here narrow it to the module, workspace or team key file that one
+//! message is about. [`crate::stderr`] completes the help of errors and warnings. Any other output
+//! must go through [`Advice::complete`].
+//!
+//! A configuration is *named* if `--config` or `KEYHOST_CONFIG` gives its path. It then applies in
+//! every directory. Otherwise keyhost searches for it, so a command that needs another
+//! configuration must start with `cd`.
 
 mod command;
 mod running;
@@ -31,54 +40,88 @@ pub(crate) use running::{add_config, current, keep_exported, pass_on, start, use
 
 const WORKSPACE: &str = "TF_WORKSPACE";
 
-/// The options of suggested commands. It holds no value that may be secret.
+/// The directory, environment and options of suggested commands.
+///
+/// It holds no value that may be secret, because it is printed, and because `exec` serializes it
+/// into its command's environment. The fields that serde skips describe only a message at hand.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Advice {
-    /// The working directory, in which the other paths start.
+    /// The absolute working directory. The relative paths below start here.
     base: PathBuf,
-    /// The absolute directory that commands must run in, if it is another one.
+    /// The absolute directory to `cd` into before every command, unless it is `base`.
     entered: Option<PathBuf>,
-    /// The module that the message is about, which may have its own configuration.
+    /// The module that the message is about. If it has its own configuration, the commands that
+    /// cannot be given a module, such as `team`, `cd` into it.
     module: Option<PathBuf>,
+    /// The `NAME=VALUE` assignments that precede a command.
     environment: BTreeMap<String, String>,
-    /// The environment variables that override a default with a value that cannot be repeated.
+    /// The environment variables that override a default with a value that may be secret. They get
+    /// a placeholder for the user to fill in.
     #[serde(default)]
     required: BTreeSet<String>,
+    /// Whether `TF_WORKSPACE` gets such a placeholder.
     is_workspace_unknown: bool,
+    /// The named configuration.
     config: Option<PathBuf>,
+    /// Whether `KEYHOST_CONFIG` named it, and not `--config`.
     is_config_from_environment: bool,
-    /// The `--var` options. A value is absent until a configuration shows that it is public.
+    /// The `--var` options. A value is `None` until a configuration shows that it is not secret.
     variables: BTreeMap<String, Option<String>>,
-    /// Which of those each configuration declares, by its absolute directory.
+    /// Which of those each loaded configuration declares, by its absolute directory.
     declared: BTreeMap<PathBuf, BTreeSet<String>>,
-    /// `None` stands for a pipe.
+    /// The `--var-file` options. `None` stands for a pipe, which cannot be read again.
     var_files: Vec<Option<PathBuf>>,
+    /// The value of `team --key`.
     key: Option<String>,
+    /// The value of `credentials --helper`.
     helper: Option<String>,
+    /// The value of `--key-file`, which limits `rekey` and `status` to one team key's states.
     key_file: Option<PathBuf>,
     /// The value of `rekey --workspace`.
     rekeyed_workspace: Option<String>,
+    /// The operands of `rekey` and `status`.
     directories: Vec<PathBuf>,
+    /// The program to run in place of `tofu`.
     tofu: Option<PathBuf>,
+    /// The value of `-chdir` in `keyhost exec -- tofu`. It is left out if `entered` is set.
     chdir: Option<PathBuf>,
     migrate_from: Option<String>,
     /// Options of `exec` that only another `exec` repeats, as shell text.
     exec_options: Vec<String>,
     /// The ephemeral resources of `exec` and the options that pass their values, as shell text.
     leases: Option<String>,
+    /// The advice of the `exec` that this process runs under, whose leases a command needs too.
     enclosing: Option<Box<Self>>,
-    /// Replaces this advice in `team` commands.
+    /// Replaces this advice in `team` commands; see [`Self::with_key`].
     #[serde(skip)]
     for_team: Option<Box<Self>>,
     /// Whether the user may run another suggested command in the same shell afterwards.
     #[serde(skip)]
     is_among_others: bool,
+    /// Whether further messages may follow this one; see [`Self::streamed`].
     #[serde(skip)]
     is_streamed: bool,
 }
 
 impl Advice {
-    /// For the team key file that is configured for a state.
+    /// Completes each command that is in backquotes, or indented on a line of its own.
+    pub(crate) fn complete(&self, text: &str) -> String {
+        let advice = self.clone().among(count_commands(text));
+        replace_commands(text, |plain| advice.command(plain))
+    }
+
+    /// Completes the commands in a message's help. Its summary and causes only mention commands.
+    pub(crate) fn complete_help(&self, message: &Message) -> Message {
+        let count = message
+            .advice()
+            .iter()
+            .map(|text| count_commands(text))
+            .sum();
+        let advice = self.clone().among(count);
+        message.clone().map_advice(|text| advice.complete(text))
+    }
+
+    /// [Selects](Self::select) the team key file that is configured for a state, if there is one.
     pub(crate) fn for_state(self, module: &Module<'_>, workspace: &str) -> Self {
         match module.key_selector(workspace) {
             Some(key) => self.select(&key),
@@ -86,7 +129,8 @@ impl Advice {
         }
     }
 
-    /// Like [`Self::select`], but only for `team` commands.
+    /// Like [`Self::select`], but leaves all commands other than `team` as they are. It copies the
+    /// advice, so a later builder does not change the options of `team` commands.
     pub(crate) fn with_key(mut self, key: Option<&Selector>) -> Self {
         if let Some(key) = key {
             self.for_team = Some(Box::new(self.clone().select(key)));
@@ -94,17 +138,20 @@ impl Advice {
         self
     }
 
-    /// For a team key file, which may belong to another configuration.
+    /// Aims all commands at one team key file, by setting whatever chooses that file: the
+    /// directory, `--key`, the workspace and the variables. This replaces any earlier aim at a
+    /// module or a key file.
     pub(crate) fn select(mut self, key: &Selector) -> Self {
         self.for_team = None;
         self.module = None;
 
-        let found = unit::find_state_config(Path::new(""), Some(PROVIDER))
+        // The key file may belong to another configuration than a `team` command would find here.
+        // `--config` would apply that one to every module, so change the directory instead.
+        let found_here = unit::find_state_config(Path::new(""), Some(PROVIDER))
             .ok()
             .flatten()
             .map(|path| canonical(&path));
-        // `--config` would apply the configuration to the modules of every other one too.
-        if self.config.is_none() && found != Some(canonical(&key.config)) {
+        if self.config.is_none() && found_here != Some(canonical(&key.config)) {
             self = self.enter(parent(&key.config));
         }
 
@@ -112,11 +159,15 @@ impl Advice {
         if let Some(name) = &key.workspace {
             self.environment.insert(WORKSPACE.into(), name.clone());
         } else if key.varies {
+            // A selector omits the default workspace. The user may have selected another one,
+            // which could choose another key file.
             let here = self.here().to_owned();
             self = self.in_workspace(&here, workspace::DEFAULT);
         }
 
-        // A location's files override `--var`, but would not do so as `--var-file`.
+        // A `states` block can declare `var_files` for a state, and they override the user's own
+        // values. A `team` command gets them as `--var-file`, which has no such precedence. So drop
+        // the values that they override.
         self.variables
             .retain(|name, _| !key.overridden.contains(name));
         self.retain_exported(|name| key.overridden.iter().all(|other| other != name));
@@ -127,37 +178,44 @@ impl Advice {
         self
     }
 
-    /// For all states that have a key of `config`.
+    /// Makes `rekey` and `status` cover every state that `config`, or its team `key`, encrypts.
     pub(crate) fn covering(mut self, config: &Path, key: Option<&TeamKey<'_>>) -> Self {
         let directory = parent(config);
+
+        // A configuration that is found by searching covers the modules below its directory.
+        // Configurations elsewhere in the repository may share its key file.
         let is_found = self.config.is_none();
         if is_found {
             let top = canonical(directory);
-            let outside = key
+            let sharing_directories = key
                 .into_iter()
                 .flat_map(TeamKey::other_users)
                 .map(parent)
-                .filter(|user| !user.starts_with(&top))
-                .map(|user| relative_to(&self.base, user));
+                .filter(|other| !other.starts_with(&top))
+                .map(|other| relative_to(&self.base, other));
             self.directories = vec![directory.to_owned()];
-            self.directories.extend(outside);
+            self.directories.extend(sharing_directories);
         }
 
-        // This user may not be able to decrypt the states that have other keys.
-        let has_others = || self.directories.len() > 1 || unit::has_nested_config(directory);
+        // Some of these states may have another key file, which this user may be unable to unlock.
+        // That happens if variables or the workspace choose the file, or if the directories hold
+        // further configurations. `--key-file` leaves those states out.
+        let has_other_configs =
+            || is_found && (self.directories.len() > 1 || unit::has_nested_config(directory));
         self.key_file = key
-            .filter(|key| key.varies() || is_found && has_others())
+            .filter(|key| key.varies() || has_other_configs())
             .map(|key| key.path().to_owned());
         self
     }
 
-    /// For the states in these directories.
+    /// Makes `rekey` and `status` search these directories.
     pub(crate) fn searching(mut self, directories: &[PathBuf]) -> Self {
         self.directories = directories.to_vec();
         self
     }
 
-    /// For the module beside `config`, where `tofu` has to run.
+    /// Makes commands run in the module beside `config`, where `tofu` has to run. If the user named
+    /// a configuration, they name `config`.
     pub(crate) fn beside(mut self, config: &Path) -> Self {
         if self.config.is_some() {
             self.config = Some(config.to_owned());
@@ -165,7 +223,7 @@ impl Advice {
         self.enter(parent(config))
     }
 
-    /// For a message about one of several modules, or about its state in `workspace`.
+    /// Aims commands at one of several modules, or at its state in `workspace`.
     pub(crate) fn about(mut self, module: &Path, workspace: Option<&str>) -> Self {
         self.module = Some(module.to_owned());
         self.chdir = (module != Path::new(".")).then(|| module.to_owned());
@@ -175,39 +233,43 @@ impl Advice {
         }
     }
 
-    /// For a workspace of `module`.
+    /// Sets `TF_WORKSPACE`, unless a command for `module` would use the workspace `name` anyway.
     pub(crate) fn in_workspace(mut self, module: &Path, name: &str) -> Self {
-        // With a named configuration, commands stay in the working directory.
-        let stays = self.config.is_some() && workspace::chosen(&self.base) != name;
-        if stays || workspace::chosen(module) != name {
+        // With a named configuration, commands stay in the working directory, so the workspace that
+        // is selected there counts too.
+        let differs_here = self.config.is_some() && workspace::chosen(&self.base) != name;
+        if differs_here || workspace::chosen(module) != name {
             self.environment.insert(WORKSPACE.into(), name.into());
         }
         self
     }
 
-    /// For one of `count` commands. If there are several, each must leave the shell in its directory.
-    /// A lone one gets no subshell, because fish has none.
+    /// Records that the output suggests `count` commands. If there are several, each `cd` goes in a
+    /// subshell, so that the next command starts in the same directory. A lone command gets no
+    /// subshell, because fish has none.
     pub(crate) fn among(mut self, count: usize) -> Self {
         self.is_among_others |= count > 1;
         self
     }
 
-    /// For a message that is printed before it is known whether others follow. It counts as alone.
-    /// If its command changes the directory, later commands name theirs in full.
+    /// Records that the message is printed before it is known whether others follow. Its command
+    /// gets no subshell. If it changes the directory, later commands `cd` to an absolute path.
     pub(crate) fn streamed(mut self) -> Self {
         self.is_streamed = true;
         self
     }
 
-    /// For a workspace that the user has to name.
+    /// Leaves `TF_WORKSPACE` for the user to fill in, as after a script that used several.
     pub(crate) fn in_unknown_workspace(mut self) -> Self {
         self.is_workspace_unknown = true;
         self.environment.remove(WORKSPACE);
         self
     }
 
-    /// The message for a finding. A command that needs a module's key runs in that module.
+    /// The completed message for a finding, such as an `errored.tfstate` that `tofu` left behind.
     pub(crate) fn describe(mut self, finding: &Finding) -> Message {
+        // The commands for these findings decrypt or encrypt a file. They need the key of the
+        // file's module, so they run there.
         match finding {
             Finding::ErroredState(module)
             | Finding::EncryptedPush {
@@ -221,7 +283,8 @@ impl Advice {
             _ => {}
         }
 
-        self.complete_help(&finding.explain_with(self.entered.is_some(), in_shell))
+        let runs_beside_file = self.entered.is_some();
+        self.complete_help(&finding.explain_with(runs_beside_file, in_shell))
     }
 
     /// Like [`Self::describe`], but suggests no `rekey` that could give `module` the wrong key.
@@ -232,20 +295,23 @@ impl Advice {
         module: &Path,
     ) -> Message {
         let message = self.describe(finding);
-        if let Finding::UnencryptedState(_) | Finding::PossiblyUnencryptedBackend(_) = finding
-            && let Some(advice) = providers.advice_before_rekey(module)
-        {
+        let suggests_rekey = matches!(
+            finding,
+            Finding::UnencryptedState(_) | Finding::PossiblyUnencryptedBackend(_)
+        );
+        if suggests_rekey && let Some(advice) = providers.advice_before_rekey(module) {
             return message.without_help().help(advice);
         }
         message
     }
 
-    /// The variables that commands get from the environment.
+    /// The variables that commands get from the environment, such as `env` for `TF_VAR_env`.
     pub(crate) fn exported(&self) -> impl Iterator<Item = &str> {
         let keys = self.environment.keys().chain(&self.required);
         keys.filter_map(|key| variable_of(key))
     }
 
+    /// Drops each [exported](Self::exported) variable that `keeps` rejects.
     fn retain_exported(&mut self, keeps: impl Fn(&str) -> bool) {
         self.environment
             .retain(|key, _| variable_of(key).is_none_or(&keeps));
@@ -259,6 +325,7 @@ impl Advice {
         self
     }
 
+    /// The directory in which commands run.
     fn here(&self) -> &Path {
         self.entered.as_ref().unwrap_or(&self.base)
     }
@@ -267,48 +334,14 @@ impl Advice {
     fn has_other_config(&self, directory: &Path) -> bool {
         self.config.is_none() && config_of(&self.base.join(directory)) != config_of(&self.base)
     }
-
-    /// One of this command's paths, for a command that runs in `directory`.
-    fn path_from(&self, directory: &Path, path: &Path) -> PathBuf {
-        if directory == self.base {
-            path.to_owned()
-        } else {
-            relative_to(directory, &identity(&self.base.join(path)))
-        }
-    }
-
-    /// Completes each command that is in backquotes, or indented on a line of its own.
-    pub(crate) fn complete(&self, text: &str) -> String {
-        let advice = self.clone().among(count_commands(text));
-        replace_commands(text, |plain| advice.command(plain))
-    }
-
-    /// Completes the commands in a message's advice. Its summary and causes only mention commands.
-    pub(crate) fn complete_help(&self, message: &Message) -> Message {
-        let count = message
-            .advice()
-            .iter()
-            .map(|text| count_commands(text))
-            .sum();
-        let advice = self.clone().among(count);
-        message.clone().map_advice(|text| advice.complete(text))
-    }
 }
 
-/// The variable that an environment variable sets.
+/// The variable that a `KEYHOST_VAR_…` or `TF_VAR_…` environment variable sets.
 fn variable_of(key: &str) -> Option<&str> {
     key.strip_prefix(OWN_PREFIX).or(key.strip_prefix("TF_VAR_"))
 }
 
+/// The configuration that a search from `directory` finds.
 fn config_of(directory: &Path) -> Option<PathBuf> {
     Some(identity(&unit::find_config(directory).ok()??))
-}
-
-/// Whether another command could not read the same contents from `path`.
-fn is_pipe(path: &Path) -> bool {
-    let streams = ["/dev/fd", "/dev/stdin", "/proc/self"];
-    streams.iter().any(|stream| path.starts_with(stream))
-        || path
-            .metadata()
-            .is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir())
 }

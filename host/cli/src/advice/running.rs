@@ -1,4 +1,12 @@
-//! Records the options of the running command, and passes them on to the processes below it.
+//! Records the running command's options as an [`Advice`], so that the commands which its messages
+//! suggest can repeat them.
+//!
+//! The record is built in steps. [`start`] takes the command line, but not yet any variable's
+//! value, because that may be a passphrase. [`add_config`] adds the values that a loaded
+//! configuration shows to be public. Commands may then refine the record.
+//!
+//! The user typed the options of `keyhost exec`, but messages also come from the keyhost processes
+//! below it. [`pass_on`] gives them the record through the environment.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
@@ -11,7 +19,7 @@ use keyhost_config::Config;
 use keyhost_config::inputs::OWN_PREFIX;
 use keyhost_config::paths::canonical;
 
-use super::{Advice, WORKSPACE, is_pipe, variable_of};
+use super::{Advice, WORKSPACE, variable_of};
 use crate::cli::team::TeamCommand;
 use crate::cli::values::{method_name, variable};
 use crate::cli::{Cli, Command, Exec, Global, Modules};
@@ -29,16 +37,20 @@ pub(crate) fn current() -> Advice {
     lock().clone()
 }
 
-/// Records the running command.
+/// Records the running command's options.
 pub(crate) fn start(Cli { global, command }: &Cli) {
     let enclosing = inherited();
-    // The user did not type these commands, so they speak for the `exec` that is above them.
-    match command {
-        Command::External(external) if external.keyhost_call.is_some() || enclosing.is_some() => {
-            return;
-        }
-        Command::Exec(exec) if exec.keep => return,
-        _ => {}
+    // `CURRENT` starts as the advice of the enclosing `exec`. A command that the user did not type
+    // keeps that advice.
+    let is_helper = match command {
+        // `tofu` runs `external` for a key. `keyhost_call` marks the calls that `exec` generated.
+        Command::External(external) => external.keyhost_call.is_some() || enclosing.is_some(),
+        // `exec --keep` is the process that `exec` starts to supervise its leases.
+        Command::Exec(exec) => exec.keep,
+        _ => false,
+    };
+    if is_helper {
+        return;
     }
 
     let mut advice = Advice {
@@ -71,48 +83,25 @@ pub(crate) fn start(Cli { global, command }: &Cli) {
     *lock() = advice;
 }
 
-/// Records which variables a configuration declares, and the values that are public in it.
-/// `options` are the arguments of `--var`.
+/// Records what a loaded configuration says about the running command's variables. `options` are
+/// the arguments of `--var`.
 pub(crate) fn add_config(config: &Config, options: &[String]) {
     let mut advice = lock();
-
-    let given: BTreeMap<_, _> = options.iter().flat_map(|text| variable(text)).collect();
-    for (name, value) in given {
-        if config.is_public(&name, &value) {
-            advice.variables.insert(name, Some(value));
-        }
-    }
-
-    for (key, value) in env::vars_os() {
-        if let Some((key, value)) = key.to_str().zip(value.to_str())
-            && let Some(name) = variable_of(key)
-        {
-            if config.is_public(name, value) {
-                advice.environment.insert(key.into(), value.into());
-            } else if config.has_key_default(name) && !value.is_empty() {
-                advice.required.insert(key.into());
-            }
-        }
-    }
-
-    if !advice.variables.is_empty() {
-        let names = advice
-            .variables
-            .keys()
-            .filter(|name| config.has_variable(name))
-            .cloned()
-            .collect();
-        advice.declared.insert(canonical(config.directory()), names);
-    }
+    advice.add_public_options(config, options);
+    advice.add_exported_variables(config);
+    advice.add_declarations(config);
 }
 
-/// Drops the values from the environment that are `taken` by no state, because its `var_files` set them.
-/// `tofu` would inherit such a value in every other environment too, where `strict` refuses it.
+/// Drops the variables from the environment of suggested commands, except those in `taken`.
+///
+/// `status` passes the variables whose exported value at least one state uses. A state ignores that
+/// value if the `var_files` of its `states` block set the variable. Repeating the value would pass
+/// it to the `tofu` of other environments too, and a `strict` configuration refuses that.
 pub(crate) fn keep_exported(taken: &BTreeSet<String>) {
     lock().retain_exported(|name| taken.contains(name));
 }
 
-/// Records the key file that the running command uses.
+/// Aims suggested `team` commands at the key file that the running command uses.
 pub(crate) fn use_key(key: &Selector) {
     let advice = current().with_key(Some(key));
     *lock() = advice;
@@ -129,6 +118,7 @@ pub(crate) fn pass_on(command: &mut std::process::Command) {
 }
 
 impl Advice {
+    /// The advice of a command without options.
     fn plain() -> Self {
         Self {
             base: canonical(Path::new("")),
@@ -136,8 +126,10 @@ impl Advice {
         }
     }
 
-    /// Takes over the variables of the enclosing `exec`.
+    /// Takes over the variables of the enclosing `exec`, because the user will run the suggested
+    /// command outside it.
     fn inherit(&mut self, outer: Self, global: &Global) {
+        // This command's own `--var-file` options replace those of `exec`.
         if global.var_file.is_empty() {
             self.var_files = outer
                 .var_files
@@ -148,6 +140,9 @@ impl Advice {
 
         self.variables.clone_from(&outer.variables);
         self.required.clone_from(&outer.required);
+
+        // `exec` removes every `KEYHOST_VAR_…` from its command's environment. This process reads
+        // the other environment variables itself.
         self.environment.clone_from(&outer.environment);
         self.environment
             .retain(|name, _| name.starts_with(OWN_PREFIX));
@@ -164,12 +159,58 @@ impl Advice {
             }
         }
 
+        // `add_config` fills in the values that are public.
         for (name, _) in global.var.iter().flat_map(|text| variable(text)) {
             self.variables.insert(name, None);
         }
         for file in &global.var_file {
             self.var_files.push((!is_pipe(file)).then(|| file.clone()));
         }
+    }
+
+    /// Fills in the `--var` values that are known not to be secret, such as a key file's name.
+    fn add_public_options(&mut self, config: &Config, options: &[String]) {
+        // The map keeps the last value of a repeated variable, which is the one that counts.
+        let given: BTreeMap<_, _> = options.iter().flat_map(|text| variable(text)).collect();
+        for (name, value) in given {
+            if config.is_public(&name, &value) {
+                self.variables.insert(name, Some(value));
+            }
+        }
+    }
+
+    /// Records the `TF_VAR_…` and `KEYHOST_VAR_…` variables, which the user may have set for this
+    /// one command only.
+    fn add_exported_variables(&mut self, config: &Config) {
+        for (key, value) in env::vars_os() {
+            if let Some((key, value)) = key.to_str().zip(value.to_str())
+                && let Some(name) = variable_of(key)
+            {
+                if config.is_public(name, value) {
+                    self.environment.insert(key.into(), value.into());
+                } else if config.has_key_default(name) && !value.is_empty() {
+                    // The value cannot be printed, but without it the variable's default could
+                    // select another key. So the command makes the user supply it.
+                    self.required.insert(key.into());
+                }
+            }
+        }
+    }
+
+    /// Records which `--var` variables `config` declares. A command for that configuration repeats
+    /// only those.
+    fn add_declarations(&mut self, config: &Config) {
+        if self.variables.is_empty() {
+            return;
+        }
+
+        let names = self
+            .variables
+            .keys()
+            .filter(|name| config.has_variable(name))
+            .cloned()
+            .collect();
+        self.declared.insert(canonical(config.directory()), names);
     }
 
     fn add_modules(&mut self, modules: &Modules) {
@@ -184,14 +225,19 @@ impl Advice {
 
     fn add_exec(&mut self, exec: &Exec, allows_retired: bool) {
         let invocation = Invocation::new(&exec.command);
+
+        // Record the program only if it is a `tofu` under another name or path, such as `tofu1.11`.
         self.tofu = exec
             .command
             .first()
             .filter(|name| invocation.is_tofu() && *name != "tofu")
-            // The shim names the program that `tofu` leads to anyway.
+            // The shim, a link to keyhost that is named `tofu`, passes the real program to `exec`.
+            // Plain `tofu` leads there anyway.
             .filter(|name| program::real("tofu".as_ref()).as_ref() != Some(name))
             .map(PathBuf::from);
 
+        // Each kind of command reaches the module of `tofu -chdir` in its own way: `exec` repeats
+        // `-chdir`, `team` may `cd` there, and `rekey` and `status` take it as an operand.
         let directory = invocation.directory;
         if !directory.as_os_str().is_empty() {
             self.chdir = Some(directory.clone());
@@ -239,4 +285,13 @@ fn lease_arguments(exec: &Exec) -> String {
         words.push("--file-descriptor".into());
     }
     words.join(" ")
+}
+
+/// Whether another command could not read the same contents from `path`.
+pub(super) fn is_pipe(path: &Path) -> bool {
+    let streams = ["/dev/fd", "/dev/stdin", "/proc/self"];
+    streams.iter().any(|stream| path.starts_with(stream))
+        || path
+            .metadata()
+            .is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir())
 }
