@@ -33,8 +33,8 @@ pub(crate) fn files() -> Vec<(String, &'static str)> {
     embedded::files(&FILES)
 }
 
-/// Parses the WIT files, and returns a kind's world, including the imports that need a grant. The
-/// files are embedded, so an error is a bug in keyhost.
+/// Parses the WIT files, and returns a kind's world, including the imports that need a grant if
+/// the kind has handles. The files are embedded, so an error is a bug in keyhost.
 pub(crate) fn world(kind: Kind) -> anyhow::Result<(Resolve, WorldId)> {
     let (mut resolve, package) = parse()?;
     let select = |name: &str| resolve.select_world(&[package], Some(name));

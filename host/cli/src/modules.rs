@@ -1,4 +1,12 @@
-//! Finds the modules in the directories on the command line, and visits each of their states.
+//! Runs a command such as `status` or `rekey` on every state below the given directories.
+//!
+//! [`select`] sets up an [`Inventory`], the library's search for modules. [`visit`] scans with it,
+//! and works on each state. A module has one or more *locations*, each a set of backend settings
+//! such as an S3 bucket and key, and a location has one state per workspace.
+//!
+//! The scan cannot always know every location. A [`Gap`] is evidence that it may have missed a
+//! state, such as a backend file that no configuration declares. The command's [`Purpose`] decides
+//! whether a gap is an error or a warning.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -21,9 +29,247 @@ use crate::progress::Progress;
 use crate::signals::{self, defer_interrupts};
 use crate::{files, stderr};
 
-/// A state, or a module whose states could not be listed.
+/// What a command does with the states, which decides how strict it is about gaps.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// `status`.
+    Show,
+    /// `status --check`.
+    Check,
+    /// `status --check --without`, which proves that someone has no access to any state.
+    Prove,
+    /// `rekey`.
+    Rewrite,
+}
+
+/// Like [`inventory`], for a command that has `--jobs`, `--tofu` and `--key-file`.
+pub(crate) fn select<'a>(
+    global: &'a Global,
+    arguments: &Modules,
+    encryption: Encryption,
+    migration: Migration,
+) -> anyhow::Result<Inventory<'a>> {
+    let mut inventory = inventory(global, encryption, migration)?.jobs(arguments.jobs);
+    if let Some(program) = &arguments.tofu {
+        inventory = inventory.program(program);
+    }
+    if let Some(path) = &arguments.key_file {
+        inventory = inventory.key_file(path.clone());
+    }
+    Ok(inventory)
+}
+
+/// Creates an inventory that gives each module its keys according to the global options.
+pub(crate) fn inventory(
+    global: &Global,
+    encryption: Encryption,
+    migration: Migration,
+) -> anyhow::Result<Inventory<'_>> {
+    if files::is_standard_stream(&global.config_path()) {
+        return Err(UsageError::new("tofu needs the configuration in a file".to_owned()).into());
+    }
+    signals::clean_up_on_exit()?;
+
+    let mut inputs = global.inputs()?;
+    let keeps_environment = migration.uses_module_method();
+    if keeps_environment {
+        // An inherited `TF_ENCRYPTION` defines the method to migrate from or to, so it must not
+        // override keyhost's own configuration.
+        inputs.encryption = None;
+    }
+
+    Ok(Inventory::new(
+        encryption,
+        migration,
+        inputs,
+        move |directory, inputs| {
+            let options = global.agent_options_with(directory, inputs)?;
+            Ok(options
+                .shares_environment(keeps_environment)
+                .uses_enclosing_agent(global.can_use_enclosing_agent()))
+        },
+    ))
+}
+
+/// Runs `work` on the states in parallel, and passes the results to `report` in the order of the
+/// directories. A failure of `work` does not stop the others, but one of `report` does.
+pub(crate) fn visit<T: Send>(
+    global: &Global,
+    arguments: &Modules,
+    purpose: Purpose,
+    inventory: &mut Inventory<'_>,
+    work: impl Fn(&Module<'_>, &str) -> keyhost::Result<T> + Sync,
+    mut report: impl FnMut(&Place<'_>, anyhow::Result<T>) -> anyhow::Result<()> + Send,
+) -> anyhow::Result<Gaps> {
+    let (entries, mut gaps) = scan(global, inventory, arguments, purpose)?;
+    defer_interrupts()?;
+
+    let schedule = Schedule {
+        jobs: arguments.jobs,
+        lock_timeout: arguments.lock_timeout,
+        is_interrupted: &terminal::INTERRUPTED,
+    };
+    let labels = Label::of(&entries);
+    let progress = Progress::new(labels.len());
+
+    // A failure is wrapped in `Ok`, so that it keeps the state's team key file for its advice. But
+    // Ctrl-C at a prompt is not the state's failure. As a plain `Err`, the inventory can count that
+    // state as not started.
+    let work = |module: &Module<'_>, workspace: &str| match work(module, workspace) {
+        Err(error) if terminal::is_interrupted() => Err(error),
+        result => Ok((result, module.key_selector(workspace))),
+    };
+
+    let mut last_entry = None;
+    let mut outcome = Ok(());
+    inventory.visit(entries, &schedule, work, |visited| {
+        // The bar counts locations, and each is visited once per workspace.
+        if last_entry != Some(visited.entry) {
+            last_entry = Some(visited.entry);
+            progress.advance();
+        }
+        if let Some(gap) = visited.gap {
+            gaps.report(gap);
+        }
+
+        let (result, key) = visited.result.unwrap_or_else(|error| (Err(error), None));
+        let label = &labels[visited.entry];
+        let place = Place {
+            directory: &label.directory,
+            workspace: visited.workspace.as_deref(),
+            location: label.location.as_deref(),
+            progress: (visited.entry + 1, labels.len()),
+            is_alone: labels.len() == 1 && visited.workspaces == 1,
+            key,
+        };
+        // An error without a workspace concerns the whole module, such as its configuration.
+        let result = result.map_err(|error| match place.workspace {
+            Some(_) => error.into(),
+            None => unwrap_config_error(error),
+        });
+
+        match report(&place, result) {
+            Ok(()) => ControlFlow::Continue(()),
+            Err(error) => {
+                outcome = Err(error);
+                ControlFlow::Break(())
+            }
+        }
+    });
+    outcome?;
+    check_interrupt()?;
+
+    if let Some(path) = &arguments.key_file
+        && last_entry.is_none()
+    {
+        let file = files::shown(path);
+        bail!(message!(
+            "found no state that is configured for {file}",
+            help = "check the path, the options that select the key file, and any warning above"
+        ));
+    }
+    Ok(gaps)
+}
+
+/// Finds the locations that `arguments` select, and reports the gaps and what is skipped.
+fn scan(
+    global: &Global,
+    inventory: &mut Inventory<'_>,
+    arguments: &Modules,
+    purpose: Purpose,
+) -> anyhow::Result<(Vec<Entry>, Gaps)> {
+    let mut entries = inventory.scan(&arguments.directories);
+    if purpose == Purpose::Rewrite && global.allow_retired {
+        keep_named(&mut entries, &arguments.directories)?;
+    }
+
+    let mut gaps = Gaps {
+        purpose,
+        errors: Vec::new(),
+    };
+    entries.retain_mut(|entry| {
+        let is_skipped = note_skipped(entry);
+        for gap in entry.gaps.drain(..) {
+            gaps.report(gap);
+        }
+        !is_skipped
+    });
+    Ok((entries, gaps))
+}
+
+/// Limits `rekey --allow-retired` to the modules that the user has named, without their
+/// subdirectories. A former member can forge a state with a retired team key, and `rekey` would
+/// make it a trusted one. Naming a module says that the user has reviewed its state.
+fn keep_named(entries: &mut Vec<Entry>, directories: &[PathBuf]) -> anyhow::Result<()> {
+    // The prefix makes `app` and `./app` compare equal.
+    let plain = |path: &Path| Path::new(".").join(path);
+    let is_in = |entry: &Entry, directory: &Path| plain(&entry.directory) == plain(directory);
+    entries.retain(|entry| directories.iter().any(|directory| is_in(entry, directory)));
+
+    for directory in directories {
+        let has_module = entries
+            .iter()
+            .any(|entry| is_in(entry, directory) && !matches!(entry.verdict, Verdict::Skipped(_)));
+        if !has_module {
+            bail!(UsageError::new(message!(
+                "`rekey --allow-retired` covers only the modules that are named, and {} has no state of its own",
+                files::shown(directory),
+                help = "review each retired state, then name its module"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Returns whether the scan skipped an entry, and if so tells the user why.
+pub(crate) fn note_skipped(entry: &Entry) -> bool {
+    let Verdict::Skipped(reason) = &entry.verdict else {
+        return false;
+    };
+
+    // With `--key-file`, the user asked to leave out other keys. A gap has its own message.
+    if *reason != Skipped::OtherKey && entry.gaps.is_empty() {
+        let directory = files::shown(&entry.directory);
+        stderr::note(&format!("{directory}: skipped ({reason})"));
+    }
+    true
+}
+
+/// Prints each gap as it is found, and collects those that must fail the command.
+#[must_use]
+pub(crate) struct Gaps {
+    purpose: Purpose,
+    /// These have been printed already.
+    pub(crate) errors: Vec<anyhow::Error>,
+}
+
+impl Gaps {
+    /// Gaps have three degrees. An empty location may just not be deployed yet, and fails no
+    /// command. A *mistake* is a gap that no correct setup has. All others lie in between.
+    fn report(&mut self, gap: Gap) {
+        let is_error = match self.purpose {
+            // These commands print "no state" for the location, so a warning would repeat that.
+            Purpose::Show | Purpose::Rewrite if gap.may_be_undeployed() => return,
+            Purpose::Show => false,
+            Purpose::Check | Purpose::Rewrite => gap.is_mistake(),
+            // The person might be able to read a state that the scan missed.
+            Purpose::Prove => !gap.may_be_undeployed(),
+        };
+        if !is_error {
+            stderr::warning(&gap.explain());
+            return;
+        }
+
+        let error = gap.into();
+        stderr::error(&error);
+        self.errors.push(error);
+    }
+}
+
+/// What a result of [`visit`] is about: a state, or a module whose states could not be listed.
 pub(crate) struct Place<'a> {
     pub(crate) directory: &'a Path,
+    /// `None` if the states could not be listed.
     pub(crate) workspace: Option<&'a str>,
     /// The backend location, if the module has several.
     location: Option<&'a str>,
@@ -37,7 +283,8 @@ pub(crate) struct Place<'a> {
 }
 
 impl Place<'_> {
-    /// The advice for a message about this state.
+    /// The advice that aims a message's suggested commands at this state. It is *streamed*, because
+    /// the message is printed before it is known whether other states have one too.
     pub(crate) fn advice(&self) -> Advice {
         advice::current()
             .streamed()
@@ -45,15 +292,19 @@ impl Place<'_> {
             .with_key(self.key.as_ref())
     }
 
-    /// Says that there is no state. It adds a remote `location`, which begins with the backend's
-    /// type, unless [`Self::name`] has it. A missing local state is reported as a gap.
+    /// Says that there is no state at `location`, a description that starts with the backend's
+    /// type. The text follows [`Self::name`].
     pub(crate) fn no_state(&self, location: &str) -> String {
-        if self.location.is_some() || location.starts_with("local ") {
+        let is_in_name = self.location.is_some();
+        // A missing local state is reported as a gap.
+        let is_local = location.starts_with("local ");
+        if is_in_name || is_local {
             return "no state".to_owned();
         }
         format!("no state in {location}")
     }
 
+    /// A name for messages, such as `app (workspace prod)`.
     pub(crate) fn name(&self) -> String {
         let directory = files::shown(self.directory);
         let name = match self.workspace {
@@ -108,101 +359,6 @@ impl Label {
     }
 }
 
-/// Creates the inventory for the modules on the command line.
-pub(crate) fn select<'a>(
-    global: &'a Global,
-    arguments: &Modules,
-    encryption: Encryption,
-    migration: Migration,
-) -> anyhow::Result<Inventory<'a>> {
-    let mut inventory = inventory(global, encryption, migration)?.jobs(arguments.jobs);
-    if let Some(program) = &arguments.tofu {
-        inventory = inventory.program(program);
-    }
-    if let Some(path) = &arguments.key_file {
-        inventory = inventory.key_file(path.clone());
-    }
-    Ok(inventory)
-}
-
-/// Runs `work` on the states in parallel, and passes the results to `report` in the order of the
-/// directories. A failure does not stop the others.
-pub(crate) fn visit<T: Send>(
-    global: &Global,
-    arguments: &Modules,
-    purpose: Purpose,
-    inventory: &mut Inventory<'_>,
-    work: impl Fn(&Module<'_>, &str) -> keyhost::Result<T> + Sync,
-    mut report: impl FnMut(&Place<'_>, anyhow::Result<T>) -> anyhow::Result<()> + Send,
-) -> anyhow::Result<Gaps> {
-    let (entries, mut gaps) = scan(global, inventory, arguments, purpose)?;
-    defer_interrupts()?;
-
-    let schedule = Schedule {
-        jobs: arguments.jobs,
-        lock_timeout: arguments.lock_timeout,
-        is_interrupted: &terminal::INTERRUPTED,
-    };
-    let labels = Label::of(&entries);
-    let progress = Progress::new(labels.len());
-
-    let work = |module: &Module<'_>, workspace: &str| {
-        match work(module, workspace) {
-            // The inventory drops the error of a cancelled prompt.
-            Err(error) if terminal::is_interrupted() => Err(error),
-            result => Ok((result, module.key_selector(workspace))),
-        }
-    };
-
-    let mut previous = None;
-    let mut outcome = Ok(());
-    inventory.visit(entries, &schedule, work, |visited| {
-        if previous != Some(visited.entry) {
-            previous = Some(visited.entry);
-            progress.advance();
-        }
-        if let Some(gap) = visited.gap {
-            gaps.report(gap);
-        }
-
-        let (result, key) = visited.result.unwrap_or_else(|error| (Err(error), None));
-        let label = &labels[visited.entry];
-        let place = Place {
-            directory: &label.directory,
-            workspace: visited.workspace.as_deref(),
-            location: label.location.as_deref(),
-            progress: (visited.entry + 1, labels.len()),
-            is_alone: labels.len() == 1 && visited.workspaces == 1,
-            key,
-        };
-        let result = result.map_err(|error| match place.workspace {
-            Some(_) => error.into(),
-            None => unwrap_config_error(error),
-        });
-
-        match report(&place, result) {
-            Ok(()) => ControlFlow::Continue(()),
-            Err(error) => {
-                outcome = Err(error);
-                ControlFlow::Break(())
-            }
-        }
-    });
-    outcome?;
-    check_interrupt()?;
-
-    if let Some(path) = &arguments.key_file
-        && previous.is_none()
-    {
-        let file = files::shown(path);
-        bail!(message!(
-            "found no state that is configured for {file}",
-            help = "check the path, the options that select the key file, and any warning above"
-        ));
-    }
-    Ok(gaps)
-}
-
 /// Fails if a signal arrived after [`defer_interrupts`].
 pub(crate) fn check_interrupt() -> anyhow::Result<()> {
     ensure!(
@@ -217,142 +373,12 @@ pub(crate) fn count(states: usize) -> String {
     format!("{states} state{}", if states == 1 { "" } else { "s" })
 }
 
-/// Ends a command's totals, because an absent state may only be somewhere else.
+/// The end of a command's totals. It mentions empty locations, because their states may just be
+/// somewhere else.
 pub(crate) fn and_empty(locations: usize) -> String {
     match locations {
         0 => String::new(),
         1 => "; 1 location had no state".to_owned(),
         _ => format!("; {locations} locations had no state"),
     }
-}
-
-/// Creates the inventory of a command.
-pub(crate) fn inventory(
-    global: &Global,
-    encryption: Encryption,
-    migration: Migration,
-) -> anyhow::Result<Inventory<'_>> {
-    if files::is_standard_stream(&global.config_path()) {
-        return Err(UsageError::new("tofu needs the configuration in a file".to_owned()).into());
-    }
-    signals::clean_up_on_exit()?;
-
-    let mut inputs = global.inputs()?;
-    let keeps_environment = migration.uses_module_method();
-    if keeps_environment {
-        // An inherited `TF_ENCRYPTION` defines the method to migrate from or to, so it must not
-        // override keyhost's own configuration.
-        inputs.encryption = None;
-    }
-
-    Ok(Inventory::new(
-        encryption,
-        migration,
-        inputs,
-        move |directory, inputs| {
-            let options = global.agent_options_with(directory, inputs)?;
-            Ok(options
-                .shares_environment(keeps_environment)
-                .uses_enclosing_agent(global.can_use_enclosing_agent()))
-        },
-    ))
-}
-
-/// Reports a skipped entry, and returns whether it is one.
-pub(crate) fn note_skipped(entry: &Entry) -> bool {
-    let Verdict::Skipped(reason) = &entry.verdict else {
-        return false;
-    };
-
-    // The user asked to leave out other keys, and a gap has its own message.
-    if *reason != Skipped::OtherKey && entry.gaps.is_empty() {
-        let directory = files::shown(&entry.directory);
-        stderr::note(&format!("{directory}: skipped ({reason})"));
-    }
-    true
-}
-
-/// The gaps of a command's scan. Each has been reported.
-#[must_use]
-pub(crate) struct Gaps {
-    purpose: Purpose,
-    pub(crate) errors: Vec<anyhow::Error>,
-}
-
-impl Gaps {
-    fn report(&mut self, gap: Gap) {
-        let is_error = match self.purpose {
-            // These say "no state" instead.
-            Purpose::Show | Purpose::Rewrite if gap.may_be_undeployed() => return,
-            Purpose::Show => false,
-            Purpose::Check | Purpose::Rewrite => gap.is_mistake(),
-            Purpose::Prove => !gap.may_be_undeployed(),
-        };
-        if !is_error {
-            stderr::warning(&gap.explain());
-            return;
-        }
-
-        let error = gap.into();
-        stderr::error(&error);
-        self.errors.push(error);
-    }
-}
-
-/// What a command does with the states, which decides how strict its scan is.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Purpose {
-    Show,
-    Check,
-    /// Shows that someone has no access to any state.
-    Prove,
-    Rewrite,
-}
-
-/// Finds the locations that `arguments` select, and reports the gaps and what is skipped.
-fn scan(
-    global: &Global,
-    inventory: &mut Inventory<'_>,
-    arguments: &Modules,
-    purpose: Purpose,
-) -> anyhow::Result<(Vec<Entry>, Gaps)> {
-    let mut entries = inventory.scan(&arguments.directories);
-    if purpose == Purpose::Rewrite && global.allow_retired {
-        keep_named(&mut entries, &arguments.directories)?;
-    }
-
-    let mut gaps = Gaps {
-        purpose,
-        errors: Vec::new(),
-    };
-    entries.retain_mut(|entry| {
-        let is_skipped = note_skipped(entry);
-        for gap in entry.gaps.drain(..) {
-            gaps.report(gap);
-        }
-        !is_skipped
-    });
-    Ok((entries, gaps))
-}
-
-/// A former member can forge a retired state, so `rekey` adopts only those of modules that the user
-/// has named, and thereby reviewed.
-fn keep_named(entries: &mut Vec<Entry>, directories: &[PathBuf]) -> anyhow::Result<()> {
-    let plain = |path: &Path| Path::new(".").join(path);
-    let is_in = |entry: &Entry, directory: &Path| plain(&entry.directory) == plain(directory);
-    entries.retain(|entry| directories.iter().any(|directory| is_in(entry, directory)));
-
-    for directory in directories {
-        let has_module = entries
-            .iter()
-            .any(|entry| is_in(entry, directory) && !matches!(entry.verdict, Verdict::Skipped(_)));
-        if !has_module {
-            bail!(UsageError::new(message!(
-                "`rekey --allow-retired` covers only the modules that are named, and {} has no state of its own",
-                files::shown(directory),
-                help = "review each retired state, then name its module"
-            )));
-        }
-    }
-    Ok(())
 }

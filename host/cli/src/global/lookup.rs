@@ -1,0 +1,139 @@
+//! Decides which configuration file and workspace a command uses.
+//!
+//! The first of these wins:
+//!
+//! 1. The *named* configuration, from `--config` or else `KEYHOST_CONFIG`.
+//! 2. `found_config`, if the command has done a search of its own, as [`Global::for_tofu`] does.
+//! 3. The `keyhost.hcl` in or above the working directory that the command's [`Search`] selects.
+
+use std::path::{Path, PathBuf};
+
+use keyhost::{defaults, unit};
+use keyhost_config::lookup::relative;
+use keyhost_config::paths::canonical;
+use keyhost_config::reference::Address;
+use keyhost_config::source::ConfigError;
+use keyhost_config::workspace;
+use keyhost_secrets::message::{Message, message};
+
+use super::unwrap_config_error;
+use crate::cli::{Global, Search};
+use crate::files;
+
+impl Global {
+    /// These options, for a command that needs another configuration than the nearest.
+    pub(crate) fn searching(&self, search: Search) -> Self {
+        Self {
+            search,
+            ..self.clone()
+        }
+    }
+
+    /// The path of the configuration, which need not exist. If the search fails, this is plain
+    /// `keyhost.hcl`, and the error is left for loading to report.
+    pub(crate) fn config_path(&self) -> PathBuf {
+        self.find_config(Path::new(""))
+            .unwrap_or_else(|_| defaults::CONFIG.into())
+    }
+
+    /// The path of the configuration for `directory`.
+    pub(super) fn find_config(&self, directory: &Path) -> keyhost::Result<PathBuf> {
+        if let Some(path) = self.named_config().or(self.found_config.clone()) {
+            return Ok(path);
+        }
+
+        let found = match &self.search {
+            Search::Nearest => unit::find_config(directory),
+            Search::States => unit::find_state_config(directory, None),
+            Search::Provider(address) => unit::find_state_config(directory, Some(address)),
+        }?;
+        if let Some(path) = found {
+            return Ok(path);
+        }
+
+        // Outside Git, the search may stop short of a file that is further up. Then say so.
+        unit::refuse_unsearched_config(directory)?;
+        Err(ConfigError::from(explain_missing_config(directory)).into())
+    }
+
+    /// These options, with the configuration that serves `tofu`'s request for the key `address`.
+    ///
+    /// `keyhost init --print env` prints a `TF_ENCRYPTION` whose calls have `--exported-from`, the
+    /// configuration that it was printed for. That value stays in the shell when the user moves to
+    /// a module with another key, so the lookup fails if another configuration applies here.
+    pub(crate) fn for_tofu(&self, address: &Address) -> anyhow::Result<Self> {
+        let mut global = self.clone();
+        let exported = self.exported_from.as_deref();
+
+        // `KEYHOST_CONFIG` wins over the result, but must still agree with `--exported-from`.
+        let needs_lookup = exported.is_some() || self.named_config().is_none();
+        if self.config.is_none() && needs_lookup {
+            global.found_config = unit::find_config_for_tofu(exported, address, &self.inputs()?)
+                .map_err(unwrap_config_error)?;
+        }
+        Ok(global)
+    }
+
+    /// The selected workspace. If `--config` or `KEYHOST_CONFIG` names a module directory, this is
+    /// that directory's workspace. Otherwise it is the working directory's or, if that is the
+    /// default workspace, that of the named file's directory.
+    pub(crate) fn workspace(&self) -> String {
+        match self.named_config() {
+            Some(path) if path.is_dir() => workspace::chosen(&path),
+            Some(path) if workspace::chosen(Path::new("")) == workspace::DEFAULT => {
+                workspace::chosen(files::parent(&path))
+            }
+            _ => workspace::chosen(Path::new("")),
+        }
+    }
+}
+
+/// The error for a search from `directory` that found no configuration.
+fn explain_missing_config(directory: &Path) -> Message {
+    let config = directory.join(defaults::CONFIG);
+    // The search never picks a `keyhost.json`, so the user has to name it.
+    let json = config.with_extension("json");
+    let help = if json.exists() {
+        format!("pass --config {} or set KEYHOST_CONFIG", json.display())
+    } else if let Some(lost) = lost_config(&config) {
+        return lost;
+    } else {
+        "run keyhost in its directory or, to encrypt new states, run `keyhost team init` with the members' public keys".to_owned()
+    };
+    message!("cannot find {}", defaults::CONFIG).help(help)
+}
+
+/// The error for a missing `config`, if its team key file is still there or further up in its
+/// repository. The user must restore the configuration, because a new key would not decrypt the
+/// states.
+pub(crate) fn lost_config(config: &Path) -> Option<Message> {
+    let lost = missing_configs(config)
+        .into_iter()
+        .find(|path| path.with_extension("team").exists())?;
+
+    Some(message!(
+        "{} exists, but {} is missing",
+        files::shown(&lost.with_extension("team")),
+        files::shown(&lost),
+        help = "restore it from Git, or run `keyhost team init` in its directory with the members' public keys, which keeps the key file"
+    ))
+}
+
+/// The missing files with the name of `config`, in its directory and further up in its repository.
+pub(crate) fn missing_configs(config: &Path) -> Vec<PathBuf> {
+    let Some(name) = config.file_name() else {
+        return Vec::new();
+    };
+
+    // Outside Git, only the file's own directory counts.
+    let directory = canonical(files::parent(config));
+    let levels = directory
+        .ancestors()
+        .position(|parent| parent.join(".git").exists());
+    directory
+        .ancestors()
+        .take(levels.unwrap_or(0) + 1)
+        .map(|parent| relative(&parent.join(name)))
+        .filter(|path| !path.exists())
+        .collect()
+}
