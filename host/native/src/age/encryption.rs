@@ -93,8 +93,8 @@ fn plugin_recipient(key: &PublicKey) -> Option<plugin::Recipient> {
     }
 }
 
-/// The recipients for a key that needs no plugin. `read_recipients` would connect one directly to
-/// the terminal, and bypass the [`Prompter`].
+/// The recipients for a key that needs no plugin. `read_recipients` would connect a plugin directly
+/// to the terminal, and bypass the [`Prompter`].
 fn native(key: &PublicKey, has_both_versions: bool) -> Option<Vec<Recipient>> {
     let encoded = vec![key.encoded.clone()];
     let mut recipients =

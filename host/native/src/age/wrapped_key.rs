@@ -111,7 +111,8 @@ impl WrappedKey {
         Ok(metadata)
     }
 
-    /// The recorded recipients, followed by any stanza that they do not account for.
+    /// The recorded recipients, followed by any stanza that they do not account for. A plugin's
+    /// stanzas are listed only if no recipient is recorded.
     pub fn recipients(&self) -> Vec<Recipient> {
         let mut all: Vec<_> = self
             .recorded

@@ -1,4 +1,5 @@
-//! The block's attributes. They match OpenTofu's `aws_kms`, so that its blocks work unchanged.
+//! The block's attributes. They match OpenTofu's `aws_kms`, so that its blocks work unchanged,
+//! unless they set an attribute that `check` refuses.
 
 use std::collections::BTreeMap;
 

@@ -9,7 +9,7 @@ use age::{DecryptError, Decryptor, IdentityFile};
 use keyhost_secrets::sha256::Digest;
 use zeroize::Zeroizing;
 
-use super::prompt::{Decrypted, PluginPrompts};
+use super::prompt::{PluginPrompts, PromptCache};
 use super::ssh_key;
 use super::unusable::Unusable;
 use crate::age::plugin::PluginCallbacks;
@@ -71,7 +71,7 @@ impl KeyFile {
         name: &str,
         prompter: &Arc<dyn Prompter>,
     ) -> Result<Self, Unusable> {
-        static DECRYPTED: Decrypted<Zeroizing<Vec<u8>>> = Decrypted::new();
+        static DECRYPTED: PromptCache<Zeroizing<Vec<u8>>> = PromptCache::new();
 
         let text = text::decode(bytes);
         let lines: Vec<_> = text::lines(&text).map(|(_, line)| line).collect();
@@ -92,18 +92,19 @@ impl KeyFile {
                 .into());
         }
 
-        let plaintext = DECRYPTED.get(Digest::of(bytes), name, &**prompter, |passphrase| {
-            let mut identity = age::scrypt::Identity::new(passphrase);
-            identity.set_max_work_factor(MAXIMUM_WORK_FACTOR);
-            let mut reader = match file()?.decrypt(iter::once(&identity as _)) {
-                Err(DecryptError::DecryptionFailed) => return Ok(None),
-                other => other.map_err(one_line)?,
-            };
+        let plaintext =
+            DECRYPTED.get_or_decrypt(Digest::of(bytes), name, &**prompter, |passphrase| {
+                let mut identity = age::scrypt::Identity::new(passphrase);
+                identity.set_max_work_factor(MAXIMUM_WORK_FACTOR);
+                let mut reader = match file()?.decrypt(iter::once(&identity as _)) {
+                    Err(DecryptError::DecryptionFailed) => return Ok(None),
+                    other => other.map_err(one_line)?,
+                };
 
-            let mut plaintext = Zeroizing::new(Vec::with_capacity(bytes.len()));
-            reader.read_to_end(&mut plaintext).map_err(one_line)?;
-            Ok(Some(plaintext))
-        })?;
+                let mut plaintext = Zeroizing::new(Vec::with_capacity(bytes.len()));
+                reader.read_to_end(&mut plaintext).map_err(one_line)?;
+                Ok(Some(plaintext))
+            })?;
         Ok(Self::parse(&text::decode(&plaintext), name, prompter))
     }
 

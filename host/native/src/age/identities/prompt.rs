@@ -1,4 +1,12 @@
-//! Passphrase and PIN prompts.
+//! Asks for the passphrases and PINs of private keys: one prompt at a time, and once per key.
+//!
+//! A prompt goes to pinentry, GnuPG's passphrase dialog, if that is installed, and otherwise to the
+//! terminal. A `keyhost exec` that finds itself in the background, as under the interactive shell
+//! that it started, *releases* its terminal for good. From then on [`terminal::is_released`] is
+//! true, and only a graphical pinentry can ask.
+//!
+//! Locks are taken in this order: a [`PromptCache`], then [`TERMINAL`] for this process's threads,
+//! then a [`PromptLock`] for the other processes of a pipeline.
 
 use std::collections::BTreeMap;
 use std::env;
@@ -47,22 +55,27 @@ fn failures() -> MutexGuard<'static, BTreeMap<Digest, (Instant, Unusable)>> {
     lock(&FAILURES)
 }
 
-/// Decrypted private keys, by the digest of their encrypted form. Several providers of one command
-/// may use a key, and the user should be asked only once.
-pub(super) struct Decrypted<T>(Mutex<BTreeMap<Digest, T>>);
+/// Private keys that may have cost a prompt, by the digest of their encrypted form or of the
+/// command that prints them. Several providers may use a key, and the user should be asked only
+/// once.
+pub(super) struct PromptCache<T>(Mutex<BTreeMap<Digest, T>>);
 
-impl<T: Clone> Decrypted<T> {
+impl<T: Clone> PromptCache<T> {
     pub(super) const fn new() -> Self {
         Self(Mutex::new(BTreeMap::new()))
     }
 
+    /// Waits for any prompt of this cache that is in progress.
     pub(super) fn has(&self, id: Digest) -> bool {
         let keys = lock(&self.0);
         keys.contains_key(&id)
     }
 
-    /// Calls `fetch`, which may prompt, unless it has succeeded before or has just failed.
-    pub(super) fn once(
+    /// Calls `fetch`, unless it has succeeded before or has just failed in any way.
+    ///
+    /// `fetch` runs another program, such as a password manager, which may prompt. It holds
+    /// [`TERMINAL`] meanwhile, so it would deadlock if it prompted through this module.
+    pub(super) fn get_or_fetch(
         &self,
         id: Digest,
         fetch: impl FnOnce() -> Result<T, Message>,
@@ -77,18 +90,25 @@ impl<T: Clone> Decrypted<T> {
 
     /// Asks for the passphrase of the key called `name`, unless it was decrypted before. `decrypt`
     /// returns `None` for a wrong passphrase.
-    pub(super) fn get(
+    pub(super) fn get_or_decrypt(
         &self,
         encrypted: Digest,
         name: &str,
         prompter: &dyn Prompter,
         decrypt: impl Fn(SecretString) -> Result<Option<T>, String>,
     ) -> Result<T, Unusable> {
-        let is_final =
+        // Remember the failures that the user has answered, so as not to ask again at once.
+        let is_answered =
             |reason: &Unusable| matches!(reason, Unusable::Cancelled | Unusable::WrongPassphrase);
-        self.cached(encrypted, || ask(name, prompter, decrypt), is_final)
+        self.cached(
+            encrypted,
+            || ask_until_correct(name, prompter, decrypt),
+            is_answered,
+        )
     }
 
+    /// Keeps the map locked during `fetch`, so that a second thread waits for the answer instead of
+    /// asking again. A failure that `is_remembered` accepts is repeated for [`FAILURE_LIFETIME`].
     fn cached(
         &self,
         id: Digest,
@@ -114,7 +134,9 @@ impl<T: Clone> Decrypted<T> {
     }
 }
 
-fn ask<T>(
+/// Asks until `decrypt` accepts the passphrase. An embedding program's `prompter` may answer, or
+/// leave the prompt to this module.
+fn ask_until_correct<T>(
     name: &str,
     prompter: &dyn Prompter,
     decrypt: impl Fn(SecretString) -> Result<Option<T>, String>,
@@ -127,7 +149,7 @@ fn ask<T>(
                 .map_err(|_| "the passphrase is not UTF-8".to_owned())?
                 .into(),
             Reply::Refuse => return Err(Unusable::Cancelled),
-            Reply::Default => passphrase(&description)?,
+            Reply::Default => ask_passphrase(&description)?,
         };
 
         if let Some(key) = decrypt(passphrase)? {
@@ -138,9 +160,9 @@ fn ask<T>(
     Err(Unusable::WrongPassphrase)
 }
 
-/// Asks through pinentry if it is installed, and on the terminal if pinentry fails or times out.
-fn passphrase(description: &str) -> Result<SecretString, Unusable> {
+fn ask_passphrase(description: &str) -> Result<SecretString, Unusable> {
     in_turn(|| {
+        // The user may have pressed Ctrl-C while this thread waited for its turn.
         if terminal::is_interrupted() {
             return Err(Unusable::Cancelled);
         }
@@ -148,7 +170,8 @@ fn passphrase(description: &str) -> Result<SecretString, Unusable> {
     })
 }
 
-/// Calls `prompt` once no other thread, and no other process of the pipeline, is prompting.
+/// Calls `prompt` once no other thread, and no other process of the pipeline, is prompting. The
+/// progress bar is hidden meanwhile.
 fn in_turn<T>(prompt: impl FnOnce() -> T) -> T {
     let _threads = lock(&TERMINAL);
     terminal::interact(|| {
@@ -157,6 +180,7 @@ fn in_turn<T>(prompt: impl FnOnce() -> T) -> T {
     })
 }
 
+/// Asks through pinentry if it is installed, and on the terminal if pinentry fails or times out.
 fn read_passphrase(description: &str) -> Result<SecretString, Unusable> {
     let answer = if terminal::is_released() {
         ask_pinentry(description).ok_or(Unusable::NeedsPrompt)?
@@ -180,10 +204,16 @@ fn read_passphrase(description: &str) -> Result<SecretString, Unusable> {
         }
         Err(failure) => failure.to_string(),
     };
+    retry_on_terminal(description, failure)
+}
 
+/// Asks on the terminal after the first prompt's `failure`. If that prompt was on the terminal
+/// already, because pinentry is missing, this fails again and reports that neither is available.
+fn retry_on_terminal(description: &str, failure: String) -> Result<SecretString, Unusable> {
     if terminal::is_released() {
         return Err(Unusable::PinentryFailed(failure));
     }
+
     match terminal_prompt::read(&format!("pinentry failed: {failure}\n{description}: ")) {
         Ok(passphrase) => Ok(passphrase),
         Err(error) if is_cancellation(error.kind()) => Err(Unusable::Cancelled),
@@ -255,14 +285,14 @@ fn pinentry_starts() -> bool {
         .is_ok_and(|output| output.stdout.starts_with(b"OK"))
 }
 
-/// The default prompts of identity plugins.
+/// The default prompts of age plugins, such as the PIN of a hardware key.
 #[derive(Clone, Copy)]
 pub(super) struct PluginPrompts;
 
 impl PluginPrompts {
     /// Returns `answer`, and warns the user if it is missing because no terminal is available. A
     /// plugin learns only that it got no answer, so its own error cannot say why.
-    fn explain<T>(self, answer: Option<T>) -> Option<T> {
+    fn warn_if_unasked<T>(self, answer: Option<T>) -> Option<T> {
         if answer.is_none() && terminal::is_released() {
             self.display_message(&format!("warning: {}", terminal::unavailable()));
         }
@@ -279,18 +309,19 @@ impl Callbacks for PluginPrompts {
         if !terminal::is_released() {
             return in_turn(|| UiCallbacks.confirm(message, yes, no));
         }
-        self.explain(confirm_in_window(message, yes, no))
+        // A window shares no terminal with other prompts.
+        self.warn_if_unasked(confirm_in_window(message, yes, no))
     }
 
     fn request_public_string(&self, description: &str) -> Option<String> {
         if terminal::is_released() {
-            self.explain(None)
+            self.warn_if_unasked(None)
         } else {
             in_turn(|| UiCallbacks.request_public_string(description))
         }
     }
 
     fn request_passphrase(&self, description: &str) -> Option<SecretString> {
-        self.explain(passphrase(description).ok())
+        self.warn_if_unasked(ask_passphrase(description).ok())
     }
 }

@@ -18,7 +18,7 @@ use ring::signature::{Ed25519KeyPair, KeyPair};
 use zeroize::Zeroizing;
 
 use super::key_file::{PrivateKey, Prompt};
-use super::prompt::Decrypted;
+use super::prompt::PromptCache;
 use super::ssh_directory;
 use super::unbalanced_rsa::{self, UnbalancedRsa};
 use super::unusable::Unusable;
@@ -210,9 +210,9 @@ struct LockedKey {
 
 impl LockedKey {
     fn unlock(&self) -> Result<Identity, Unusable> {
-        static DECRYPTED: Decrypted<Identity> = Decrypted::new();
+        static DECRYPTED: PromptCache<Identity> = PromptCache::new();
 
-        DECRYPTED.get(self.digest, &self.name, &*self.prompter, |passphrase| {
+        DECRYPTED.get_or_decrypt(self.digest, &self.name, &*self.prompter, |passphrase| {
             Ok(self.encrypted.decrypt(passphrase).ok().map(Into::into))
         })
     }

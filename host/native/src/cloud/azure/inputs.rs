@@ -1,5 +1,5 @@
 //! Reads each Azure setting from its block attribute, its `ARM_*` environment variable, or
-//! the file that its `*_file_path` alternative names.
+//! the file that its `*_file_path` alternative names. Flags come only from the block.
 
 use std::path::PathBuf;
 
