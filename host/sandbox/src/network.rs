@@ -39,7 +39,8 @@ pub(crate) const MAXIMUM_BODY: usize = 1 << 20;
 /// The maximum number of requests in one call.
 const MAXIMUM_REQUESTS: u32 = 32;
 
-/// How many credentials are kept for redaction: one for each request.
+/// How many credentials are kept for redaction. That is enough for one in each request, and further
+/// ones are not redacted.
 const MAXIMUM_CREDENTIALS: usize = MAXIMUM_REQUESTS as usize;
 
 /// The HTTP state of one call.

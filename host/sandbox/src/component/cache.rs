@@ -250,7 +250,8 @@ fn load(engine: &Engine, code: &[u8]) -> wasmtime::Result<Component> {
 
 #[allow(unsafe_code)]
 fn load_file(engine: &Engine, path: &Path, file: &File) -> wasmtime::Result<Component> {
-    // Load the file that was verified, even if its path has been replaced since.
+    // Load the file that was verified, even if its path has been replaced since. Without `/proc`,
+    // the path is opened again.
     let opened = PathBuf::from(format!("/proc/self/fd/{}", file.as_raw_fd()));
     let path = if opened.exists() { &opened } else { path };
 

@@ -1,4 +1,12 @@
 //! A loaded component of any kind, and the inputs and results of its calls.
+//!
+//! Every call runs in a fresh instance, through `Component::call`. The sibling modules wrap it for
+//! each kind of plugin.
+//!
+//! A component does not see its secret attributes. It gets a *handle* for each, and asks the host
+//! to derive further keys from handles. The host only records these requests, as a *recipe*, and
+//! returns them with the answer for the caller to compute. A component with the `secrets` grant
+//! may also *reveal* a handle's bytes during the call.
 
 use std::mem::take;
 use std::sync::Arc;
@@ -26,8 +34,10 @@ use crate::sandbox::{Connectivity, Sandbox};
 /// A loaded component.
 #[derive(Clone)]
 pub struct Component {
+    /// The compiled and linked component, ready to be instantiated.
     pre: InstancePre<State>,
     contents: Arc<Contents>,
+    /// The limits, grants and other settings of an ordinary call.
     pub(super) sandbox: Sandbox,
 }
 
@@ -75,23 +85,32 @@ impl Given {
         Value::Object(attributes).to_string()
     }
 
-    /// Creates a handle for each secret attribute.
+    /// Creates a handle for each secret attribute, and installs the callback that reveals handles.
     pub(super) fn key_handles(
         &self,
         store: &mut Store<State>,
     ) -> wasmtime::Result<Vec<(String, Resource<Key>)>> {
         let state = store.data_mut();
-        state.reveal = self.reveal.clone().map(|reveal| -> RevealKey {
-            Arc::new(move |recipe, key| reveal(&recipe.clone().into_made(Vec::new())?, key))
-        });
+        state.reveal = self.reveal.clone().map(reveal_from_recipe);
 
         let mut handles = Vec::new();
         for (position, name) in self.keys.iter().enumerate() {
-            let handle = state.add_key(Operation::Given(position), 0)?;
+            // Unlike a derivation with its salt, this step has no public input to charge for.
+            let public_size = 0;
+            let handle = state.add_key(Operation::Given(position), public_size)?;
             handles.push((name.clone(), handle));
         }
         Ok(handles)
     }
+}
+
+/// Adapts a callback that takes [`Made`], as in [`Given`], to the recipe that a call records.
+fn reveal_from_recipe(reveal: Reveal) -> RevealKey {
+    Arc::new(move |recipe, key| {
+        // `Made` also lists the secret strings, but no key is derived from one.
+        let texts = Vec::new();
+        reveal(&recipe.clone().into_made(texts)?, key)
+    })
 }
 
 impl Component {
@@ -198,23 +217,28 @@ impl Component {
         self
     }
 
-    /// Runs a call in a fresh instance. An error that the component returns becomes a
-    /// [`CallError::Guest`] with its message.
+    /// Runs `call` in a fresh instance. `sandbox` is this component's own, or a stricter copy for a
+    /// call that must be repeatable.
+    ///
+    /// If the component returns an error, `call` must fail with a [`CallError::Guest`], whose
+    /// message is then sanitized. Any other failure, such as a trap, becomes a [`Fault`].
     pub(super) fn call<T: Send>(
         &self,
         sandbox: &Sandbox,
         call: impl FnOnce(&Instance, &mut Store<State>) -> wasmtime::Result<T> + Send,
     ) -> Result<Answered<T>, CallError> {
-        // An observer may rely on running in its caller's thread.
+        // WASI blocks on the current Tokio runtime, which panics inside a task, so the call may
+        // need another thread. But an observer may rely on running in its caller's thread. A caller
+        // with an observer must leave Tokio itself, as the compliance suite does.
         if self.contents.interface.imports_wasi() && sandbox.observer.is_none() {
-            return outside_tokio(|| self.call_here(sandbox, call))
+            return outside_tokio(|| self.call_in_this_thread(sandbox, call))
                 .map_err(|error| CallError::Fault(Fault::internal(&error.into())))?;
         }
 
-        self.call_here(sandbox, call)
+        self.call_in_this_thread(sandbox, call)
     }
 
-    fn call_here<T>(
+    fn call_in_this_thread<T>(
         &self,
         sandbox: &Sandbox,
         call: impl FnOnce(&Instance, &mut Store<State>) -> wasmtime::Result<T>,
@@ -228,6 +252,8 @@ impl Component {
 
             let fuel_left = store.get_fuel().unwrap_or(0);
             let state = store.data_mut();
+            // `Made` cannot express Argon2id or HKDF, so this fails for them. Only a key provider
+            // may request those, and `provide_recipe` has taken its recipe by now.
             let made = take(&mut state.recipe)
                 .into_made(take(&mut state.texts))
                 .map_err(|error| CallError::Fault(Fault::internal(&error)))?;

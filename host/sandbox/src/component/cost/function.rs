@@ -1,4 +1,15 @@
-//! The compile cost of function bodies, in bytes.
+//! Estimates how many bytes Cranelift allocates to compile a function, without compiling it.
+//!
+//! A function's size says little about that. The compiler tracks each *live* value, one that is
+//! still needed, through every basic block that it crosses. So a thousand locals and a few thousand
+//! branches fit in 40 KB, but can take hundreds of megabytes. The estimate therefore has two parts:
+//!
+//! 1. Each operator costs a fixed amount for its class, plus an amount for the values on the stack.
+//! 2. Each use of a local costs an amount for the blocks and loops since its last use; see
+//!    [`LiveLocals`].
+//!
+//! The constants are in bytes. They are measurements of wasmtime 48, rounded up. The parent module
+//! compares the result with its budgets, and its tests have the shapes that must be refused.
 
 use std::mem;
 
@@ -21,9 +32,12 @@ const PLAIN: u64 = 900;
 /// The cost of a vector operator, or of a conversion from float to integer.
 const HEAVY: u64 = 7 << 10;
 
-/// The cost of each byte of an operator beyond the third. A long encoding means a large memory
-/// offset. The guard pages do not cover such an offset, so the access needs a bounds check.
+/// The cost of each byte of an operator beyond [`SHORT_OPERATOR_LENGTH`]. A long encoding means a
+/// large memory offset, which the guard pages do not cover, so the access needs a bounds check.
 const LARGE_OFFSET: u64 = 1 << 10;
+
+/// The length of a load or store with a small offset: an opcode, an alignment and one offset byte.
+const SHORT_OPERATOR_LENGTH: usize = 3;
 
 /// The cost of an operator that ends a basic block, or of a direct call.
 const BRANCH: u64 = 4 << 10;
@@ -36,6 +50,12 @@ const TABLE_LOOP: u64 = 64 << 10;
 
 /// The cost of each operand and result of a branch or a slow operator.
 const PASSED: u64 = 2 << 10;
+
+/// Like [`PASSED`], for the parameters of a loop.
+const PASSED_TO_LOOP: u64 = 5 * PASSED;
+
+/// Like [`PASSED`], for each target of a `br_table`.
+const PASSED_TO_TABLE_TARGET: u64 = PASSED / 2;
 
 /// The cost of each value that is live while another is computed. It counts only against the time
 /// budget, not the memory budget.
@@ -61,7 +81,8 @@ pub(super) struct FunctionCost {
     pub(super) work: u64,
 }
 
-/// Validates a function, and estimates the cost of compiling it.
+/// Estimates the cost of compiling a function. It validates each operator to follow the stack, but
+/// leaves the complete validation to the compiler.
 pub(super) fn estimate(
     function: FuncToValidate<ValidatorResources>,
     body: &FunctionBody<'_>,
@@ -73,9 +94,9 @@ pub(super) fn estimate(
     validator.read_locals(&mut reader)?;
     memory += LOCAL * u64::from(validator.len_locals());
 
-    let mut locals = Locals {
+    let mut locals = LiveLocals {
         last_uses: vec![0; validator.len_locals() as usize],
-        blocks: 0,
+        position: 0,
         loops: Vec::new(),
     };
     let mut live_values = 0;
@@ -102,56 +123,67 @@ pub(super) fn estimate(
 
 /// The memory that compiling an operator of `length` bytes takes. Adds the values that are live
 /// meanwhile to `live_values`.
+///
+/// An operator of a proposal that the engine does not enable, such as an atomic one, counts as
+/// plain here, and the validator then refuses it. Enabling a proposal means adding its operators.
 fn estimate_operator(
     operator: &Operator<'_>,
     length: usize,
     validator: &FuncValidator<ValidatorResources>,
-    locals: &mut Locals,
+    locals: &mut LiveLocals,
     live_values: &mut u64,
 ) -> wasmparser::Result<u64> {
     let (operands, results) = operator.operator_arity(validator).unwrap_or_default();
     let values = u64::from(operands) + u64::from(results);
     let height = u64::from(validator.operand_stack_height());
-    let blocks = validator.control_stack_height();
+    let depth = validator.control_stack_height();
+
+    // A branch passes its own values. The end of a basic block also carries the whole stack.
+    let branch_cost = BRANCH + PASSED * values;
+    let carried_stack = CARRIED * height;
 
     if let Some(expansion) = expansion(operator) {
-        locals.blocks += expansion.blocks;
-        return Ok(expansion.cost + PASSED * values + CARRIED * height * expansion.blocks);
+        locals.add_blocks(expansion.blocks);
+        return Ok(expansion.cost + PASSED * values + carried_stack * expansion.blocks);
     }
 
     Ok(match *operator {
         Operator::LocalGet { local_index }
         | Operator::LocalSet { local_index }
         | Operator::LocalTee { local_index } => {
+            // Every local counts as live here.
             *live_values += u64::from(validator.len_locals());
             PLAIN + locals.record_use(local_index)
         }
+        // A loop is slow, because its head checks the fuel and the deadline.
         Operator::Loop { .. } => {
-            locals.enter_loop(blocks + 1);
-            SLOW + 5 * PASSED * values + CARRIED * height
+            locals.enter_loop(depth + 1);
+            SLOW + PASSED_TO_LOOP * values + carried_stack
         }
         Operator::Block { .. } | Operator::If { .. } | Operator::Else => {
-            locals.blocks += 1;
-            BRANCH + PASSED * values + CARRIED * height
+            locals.add_blocks(1);
+            branch_cost + carried_stack
         }
+        // A conditional branch also falls through, into a new basic block.
         Operator::BrIf { relative_depth }
         | Operator::BrOnNull { relative_depth }
         | Operator::BrOnNonNull { relative_depth } => {
-            locals.blocks += 1;
-            locals.branch(blocks.saturating_sub(relative_depth));
-            BRANCH + PASSED * values + CARRIED * height
+            locals.add_blocks(1);
+            locals.branch_to(depth.saturating_sub(relative_depth));
+            branch_cost + carried_stack
         }
-        Operator::End => BRANCH + PASSED * values + CARRIED * height + locals.leave(blocks),
+        Operator::End => branch_cost + carried_stack + locals.leave_block(depth),
         Operator::Br { relative_depth } => {
-            locals.branch(blocks.saturating_sub(relative_depth));
-            BRANCH + PASSED * values
+            locals.branch_to(depth.saturating_sub(relative_depth));
+            branch_cost
         }
-        Operator::Return | Operator::Call { .. } => BRANCH + PASSED * values,
+        Operator::Return | Operator::Call { .. } => branch_cost,
         Operator::BrTable { ref targets } => {
             for relative_depth in targets.targets().chain([Ok(targets.default())]) {
-                locals.branch(blocks.saturating_sub(relative_depth?));
+                locals.branch_to(depth.saturating_sub(relative_depth?));
             }
-            BRANCH + PASSED / 2 * values * (u64::from(targets.len()) + 1)
+            let targets_with_default = u64::from(targets.len()) + 1;
+            BRANCH + PASSED_TO_TABLE_TARGET * values * targets_with_default
         }
         Operator::I32Const { .. }
         | Operator::I64Const { .. }
@@ -164,15 +196,16 @@ fn estimate_operator(
         }
         _ => {
             *live_values += height;
-            PLAIN + LARGE_OFFSET * length.saturating_sub(3) as u64
+            PLAIN + LARGE_OFFSET * length.saturating_sub(SHORT_OPERATOR_LENGTH) as u64
         }
     })
 }
 
-/// The code that the compiler generates for a slow operator.
+/// The code that the compiler generates for a slow operator. It can have branches and loops of its
+/// own, such as the loop that copies a table's elements.
 struct Expansion {
     cost: u64,
-    /// Its branches and loops carry every live value, at the cost of this many basic blocks.
+    /// Those carry every live value, at the cost of this many basic blocks.
     blocks: u64,
 }
 
@@ -202,6 +235,7 @@ fn expansion(operator: &Operator<'_>) -> Option<Expansion> {
     Some(Expansion { cost, blocks })
 }
 
+// Defines `is_vector` from wasmparser's list of all SIMD operators.
 macro_rules! define_is_vector {
     ($(@$proposal:ident $operator:ident $({ $($field:ident: $type:ty),* })? => $visit:ident ($($arity:tt)*))*) => {
         fn is_vector(operator: &Operator<'_>) -> bool {
@@ -243,74 +277,88 @@ fn width(function: &FuncToValidate<ValidatorResources>) -> u64 {
     }
 }
 
-/// Tracks the last use of each local, because its value stays live through every basic block
-/// between two uses.
-struct Locals {
-    /// For each local, the number of basic blocks before its last use.
+/// Charges for keeping locals alive. A local stays live through every basic block between two of
+/// its uses, and through the whole of a loop that uses it.
+///
+/// For example, each forward `br_if` between two uses of a local adds [`CARRIED`] and [`MERGED`] to
+/// the cost of the second use.
+struct LiveLocals {
+    /// For each local, the `position` of its last use.
     last_uses: Vec<u64>,
-    blocks: u64,
-    /// The loops that enclose the current operator.
-    loops: Vec<Loop>,
+    /// The cost of keeping one local alive from the function's start to the current operator, in
+    /// units of [`CARRIED`]. Each basic block adds one.
+    position: u64,
+    /// The loops that enclose the current operator, outermost first.
+    loops: Vec<OpenLoop>,
 }
 
-struct Loop {
+struct OpenLoop {
     /// The loop's depth in the control stack.
     depth: u32,
-    /// The loop's index among the function's blocks.
-    block: u64,
+    /// The `position` of the loop's start.
+    start: u64,
     /// The number of locals that the loop uses.
     locals: u64,
     /// The number of branches back to the loop's start.
     branches: u64,
 }
 
-impl Locals {
+impl LiveLocals {
+    fn add_blocks(&mut self, count: u64) {
+        self.position += count;
+    }
+
     fn enter_loop(&mut self, depth: u32) {
-        self.blocks += 1;
-        self.loops.push(Loop {
+        self.add_blocks(1);
+        self.loops.push(OpenLoop {
             depth,
-            block: self.blocks,
+            start: self.position,
             locals: 0,
             branches: 0,
         });
     }
 
-    fn leave(&mut self, depth: u32) -> u64 {
-        self.blocks += 1;
+    /// Ends the block at `depth`. If it is a loop, returns the cost of merging each of its locals
+    /// at each branch back to its start. Both numbers are known only at its end.
+    fn leave_block(&mut self, depth: u32) -> u64 {
+        self.add_blocks(1);
         let innermost = self.loops.pop_if(|innermost| innermost.depth == depth);
         innermost.map_or(0, |innermost| {
             MERGED * innermost.locals * innermost.branches
         })
     }
 
-    /// Records a branch to the start of a loop or to the end of another block. Locals that are used
-    /// after the target are merged there.
-    fn branch(&mut self, depth: u32) {
+    /// Records a branch to the start of a loop, or to the end of another block, at `depth`.
+    fn branch_to(&mut self, depth: u32) {
         match self
             .loops
             .binary_search_by_key(&depth, |enclosing| enclosing.depth)
         {
             Ok(target) => self.loops[target].branches += 1,
-            Err(_) => self.blocks += MERGED / CARRIED,
+            // A forward branch merges the locals that are used later, which are not known yet.
+            // Advancing the position makes each of them pay `MERGED` at its next use.
+            Err(_) => self.position += MERGED / CARRIED,
         }
     }
 
+    /// Returns the cost of having kept `local` alive since its last use.
     fn record_use(&mut self, local: u32) -> u64 {
+        // The validator refuses an unknown local next.
         let Some(last_use) = self.last_uses.get_mut(local as usize) else {
             return 0;
         };
+        let distance = self.position - *last_use;
 
-        let blocks = self.blocks - *last_use;
-        let seen = self
+        // The loops that were open at the last use have counted this local already.
+        let first_new = self
             .loops
-            .partition_point(|enclosing| enclosing.block <= *last_use);
-        let inner = &mut self.loops[seen..];
-        for enclosing in inner.iter_mut() {
+            .partition_point(|enclosing| enclosing.start <= *last_use);
+        let new_loops = &mut self.loops[first_new..];
+        for enclosing in new_loops.iter_mut() {
             enclosing.locals += 1;
         }
-        let loops = inner.len() as u64;
 
-        *last_use = self.blocks;
-        CARRIED * blocks + LOOPED * loops
+        *last_use = self.position;
+        CARRIED * distance + LOOPED * new_loops.len() as u64
     }
 }

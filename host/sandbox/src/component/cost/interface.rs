@@ -1,4 +1,18 @@
-//! The cost of component sections: types, and the items that instances pass to each other.
+//! Estimates the memory, in bytes, that a component's own sections need for each of its instances.
+//!
+//! A few bytes of these sections can stand for much more. A type can refer twice to the previous
+//! type, and a component can instantiate the previous component twice, so both double at each
+//! level. A section is therefore charged for two things:
+//!
+//! 1. The items that it declares or passes on, by the size of their fully expanded types. That size
+//!    is counted in *parts*: one for each nested type, case and flag. `list<list<u8>>` has three.
+//! 2. The instances that it creates, each at the whole cost of its module or component.
+//!
+//! The validator expands types too, so each section is estimated *before* it is validated. `types`
+//! then holds only the earlier sections, and any index in this one may be out of range.
+//!
+//! The constants are measurements of wasmtime 48, rounded up. The parent module compares the total
+//! with its memory budget.
 
 use std::collections::HashMap;
 
@@ -13,19 +27,23 @@ use wasmparser::{
 };
 use wasmtime::{ensure, format_err};
 
-/// The cost of each part of a type (see [`Parts`]), wherever an item of that type is passed.
+/// The cost in bytes of each part of a type, wherever an item of that type is passed.
 const PART: u64 = 1 << 10;
 
 /// The cost, in parts, of each function that crosses a component boundary.
 const CROSSING: u64 = 16;
+
+/// The length of a name that counts as one more part. Each copy of a type also copies its names.
+const NAME_BYTES_PER_PART: u64 = 128;
 
 /// The costs of the modules and components read so far.
 #[derive(Default)]
 pub(super) struct Definitions {
     /// The cost of one instance of each module.
     modules: HashMap<ComponentCoreModuleTypeId, u64>,
+    /// The cost of one instance of each component, including the instances inside it.
     components: HashMap<ComponentTypeId, u64>,
-    parts: Parts,
+    sizes: TypeSizes,
 }
 
 impl Definitions {
@@ -69,10 +87,9 @@ impl Definitions {
 struct SectionCost<'a> {
     definitions: &'a mut Definitions,
     types: TypesRef<'a>,
-    /// The total type size, as [`Parts`] counts it, of the items that the section declares or
-    /// passes on.
+    /// The number of parts in the items that the section declares or passes on.
     passed: u64,
-    /// The cost of the instances that the section creates.
+    /// The cost in bytes of the instances that the section creates.
     instantiated: u64,
 }
 
@@ -82,6 +99,7 @@ impl SectionCost<'_> {
             Payload::ComponentTypeSection(section) => {
                 for ty in section.clone() {
                     ensure!(!is_nested(&ty?), "nested instance types are not supported");
+                    // A type's expansion is charged where an item of that type is passed.
                     self.pass(1);
                 }
             }
@@ -116,6 +134,7 @@ impl SectionCost<'_> {
                     self.add_canonical(function?);
                 }
             }
+            // This includes nested modules and components, which the parent module estimates.
             _ => {}
         }
 
@@ -124,6 +143,7 @@ impl SectionCost<'_> {
 
     fn add_import(&mut self, ty: ComponentTypeRef) {
         match ty {
+            // The index is that of the imported item's type.
             ComponentTypeRef::Instance(index) | ComponentTypeRef::Func(index) => {
                 self.pass_item(Kind::Type, index);
             }
@@ -133,6 +153,7 @@ impl SectionCost<'_> {
 
     fn add_alias(&mut self, alias: ComponentAlias<'_>) {
         match alias {
+            // The exported instance's type is part of its source's type, so that is an upper bound.
             ComponentAlias::InstanceExport {
                 kind: Kind::Instance,
                 instance_index,
@@ -145,6 +166,7 @@ impl SectionCost<'_> {
     fn add_core_instance(&mut self, instance: Instance<'_>) -> wasmtime::Result<()> {
         match instance {
             Instance::Instantiate { module_index, .. } => {
+                // This section cannot define a module, so the validator refuses any other index.
                 if module_index < self.types.module_count() {
                     let module = self.types.module_at(module_index);
                     self.instantiate(self.definitions.modules.get(&module).copied())?;
@@ -164,6 +186,7 @@ impl SectionCost<'_> {
                 self.pass_item(Kind::Component, index);
                 self.pass_items(args.iter().map(|arg| (arg.kind, arg.index)));
 
+                // As for a module, the validator refuses any other index.
                 if index < self.types.component_count() {
                     let component = self.types.component_at(index);
                     self.instantiate(self.definitions.components.get(&component).copied())?;
@@ -176,6 +199,7 @@ impl SectionCost<'_> {
         Ok(())
     }
 
+    /// Adds a function that is lifted from a core module or lowered into one, or a built-in one.
     fn add_canonical(&mut self, function: CanonicalFunction) {
         self.pass(CROSSING);
         match function {
@@ -193,12 +217,12 @@ impl SectionCost<'_> {
     }
 
     fn pass_item(&mut self, kind: Kind, index: u32) {
-        let parts = self.definitions.parts.of_item(self.types, kind, index);
+        let parts = self.definitions.sizes.of_item(self.types, kind, index);
         self.pass(parts);
     }
 
     fn pass_items(&mut self, items: impl Iterator<Item = (Kind, u32)>) {
-        let parts = self.definitions.parts.of_items(self.types, items);
+        let parts = self.definitions.sizes.of_items(self.types, items);
         self.pass(parts);
     }
 
@@ -231,16 +255,20 @@ fn is_nested(ty: &ComponentType<'_>) -> bool {
     }
 }
 
-/// Measures fully expanded types in parts (one per nested type, case and flag), and caches the
-/// results.
+/// Measures fully expanded types, in parts.
+///
+/// It sees only types that the validator has accepted. The validator limits their size and nesting,
+/// so the sums within one type cannot overflow, and the recursion is shallow.
 #[derive(Default)]
-struct Parts {
+struct TypeSizes {
+    /// Each type is measured once. Otherwise measuring would take as long as expanding.
     known: HashMap<ComponentAnyTypeId, u64>,
+    /// The largest size measured so far.
     largest: u64,
 }
 
-impl Parts {
-    /// The number of parts (nested types, cases and flags) in an item's fully expanded type.
+impl TypeSizes {
+    /// The number of parts in the type of the item at `index`.
     fn of_item(&mut self, types: TypesRef<'_>, kind: Kind, index: u32) -> u64 {
         let id = match kind {
             Kind::Func if index < types.component_function_count() => {
@@ -257,12 +285,12 @@ impl Parts {
                 return of_module(types, types.module_at(index));
             }
             Kind::Value => return 1,
-            // The item is defined in the current section, which the validator has not seen yet.
-            // Assume that its type is as large as the largest so far.
+            // The item is defined earlier in the current section, so its type is not known yet.
+            // Assume that it is as large as the largest so far.
             _ => return self.largest.max(1),
         };
 
-        self.of(types, id)
+        self.of_type(types, id)
     }
 
     /// The number of parts in an instance that consists of `items`.
@@ -272,11 +300,12 @@ impl Parts {
             sum = sum.saturating_add(self.of_item(types, kind, index));
         }
 
+        // A later instance in the same section may contain this one; see `of_item`.
         self.largest = self.largest.max(sum);
         sum
     }
 
-    fn of(&mut self, types: TypesRef<'_>, id: ComponentAnyTypeId) -> u64 {
+    fn of_type(&mut self, types: TypesRef<'_>, id: ComponentAnyTypeId) -> u64 {
         if let Some(parts) = self.known.get(&id) {
             return *parts;
         }
@@ -309,10 +338,10 @@ impl Parts {
 
     fn of_entity(&mut self, types: TypesRef<'_>, ty: &ComponentEntityType) -> u64 {
         match *ty {
-            ComponentEntityType::Func(id) => self.of(types, id.into()),
-            ComponentEntityType::Instance(id) => self.of(types, id.into()),
-            ComponentEntityType::Component(id) => self.of(types, id.into()),
-            ComponentEntityType::Type { referenced, .. } => self.of(types, referenced),
+            ComponentEntityType::Func(id) => self.of_type(types, id.into()),
+            ComponentEntityType::Instance(id) => self.of_type(types, id.into()),
+            ComponentEntityType::Component(id) => self.of_type(types, id.into()),
+            ComponentEntityType::Type { referenced, .. } => self.of_type(types, referenced),
             ComponentEntityType::Module(id) => of_module(types, id),
             ComponentEntityType::Value(_) => 1,
         }
@@ -359,15 +388,14 @@ impl Parts {
             .into_iter()
             .map(|value| match value {
                 ComponentValType::Primitive(_) => 1,
-                ComponentValType::Type(id) => self.of(types, (*id).into()),
+                ComponentValType::Type(id) => self.of_type(types, (*id).into()),
             })
             .sum()
     }
 }
 
-/// A long name counts as several parts, because each copy of its type also copies the name.
 fn of_name(name: &str) -> u64 {
-    name.len() as u64 / 128
+    name.len() as u64 / NAME_BYTES_PER_PART
 }
 
 fn of_module(types: TypesRef<'_>, id: ComponentCoreModuleTypeId) -> u64 {
