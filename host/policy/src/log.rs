@@ -38,7 +38,8 @@ pub struct Crash {
     pub log: Vec<String>,
 }
 
-/// Receives guests' messages, which are already length-limited, redacted and on one line.
+/// Receives guests' messages, which are already length-limited, redacted and on one line, unless
+/// the component runs without redaction.
 pub trait LogSink: Send + Sync {
     /// Records one message.
     fn record(&self, component: &str, level: Level, message: &str);

@@ -144,7 +144,7 @@ impl Message {
         self
     }
 
-    /// Removes `suffix` from the end of the summary.
+    /// Removes `suffix`, and any repetitions of it, from the end of the summary.
     #[doc(hidden)]
     #[must_use]
     pub fn without_suffix(mut self, suffix: &str) -> Self {

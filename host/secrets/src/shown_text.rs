@@ -93,7 +93,8 @@ impl Redactions {
         }
     }
 
-    /// As much of each secret as [`Self::sanitize`] needs in order to mask it.
+    /// The first kibibyte of each secret that is long enough to mask. [`Self::sanitize`] also masks
+    /// some later lines of a longer secret, which this omits.
     #[doc(hidden)]
     pub fn masked(&self) -> impl Iterator<Item = &[u8]> {
         self.secrets
@@ -367,7 +368,7 @@ pub fn is_invisible(character: char) -> bool {
 }
 
 /// Whether a character is safe to display. That excludes control characters, bidirectional
-/// controls, invisible fillers, zero-width characters, and code points that XML forbids.
+/// controls, invisible fillers, zero-width spaces and joiners, and code points that XML forbids.
 pub fn is_harmless(character: char) -> bool {
     !character.is_control()
         && u32::from(character) & 0xfffe != 0xfffe
