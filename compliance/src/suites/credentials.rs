@@ -262,8 +262,8 @@ fn served_blocks<'a>(
     served
 }
 
-/// Names that a careless comparison takes for `name` or one of its domains, each with its parent
-/// domain. They fool a test for a prefix, a test for a suffix and a regular expression.
+/// Names that a careless comparison takes for `name` or one of its domains, each with a domain that
+/// it really is in. They fool a test for a prefix, a test for a suffix and a regular expression.
 fn lookalikes(name: &str) -> Vec<(String, &str)> {
     let mut all = vec![(format!("{name}.other.invalid"), "other.invalid")];
 

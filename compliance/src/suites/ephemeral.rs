@@ -187,8 +187,8 @@ fn closed_is_closed(context: &Context<'_>) -> CheckResult {
     let can_revoke = !context
         .declared()
         .is_some_and(|declared| declared.no_revocation);
-    // A simulated service does not remember a revocation. So if a closed lease was *revived*, that
-    // is, its renewal was not refused, only a mock could show whether the component is at fault.
+    // A closed lease is *revived* if its renewal succeeds or traps. A simulated service does not
+    // remember a revocation, so only a mock could show whether a success is the component's fault.
     let needs_mock = can_revoke
         && is_simulated(context)?
         && leases(context)?

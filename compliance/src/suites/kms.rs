@@ -69,7 +69,8 @@ const CHECKS: &[Check] = &[
         "Changing any attribute that the case file sets also changes a request, which shows that no key or region is hard-coded.",
         attribute_use,
     )
-    // If the case file is not the author's, it may just lack the right case, so this only warns.
+    // A case file that is not the author's may just lack the right case. This check then only
+    // warns, unless `generated/effect` finds that a required attribute is ignored.
     .finds_gap(Gap::UnshownEffect),
     Check::new(
         "kms/malformed-responses",
@@ -209,7 +210,7 @@ fn attribute_use(context: &Context<'_>) -> CheckResult {
     completed_cases(findings, count, "attributes")
 }
 
-/// Mutates the example response to the wrap request, and each object directly inside it.
+/// Mutates the example response to the wrap request, and the first objects directly inside it.
 fn malformed_responses(context: &Context<'_>) -> CheckResult {
     let kms = kms(context)?;
     let (_, settings) = context.provide_case()?;
@@ -233,8 +234,8 @@ fn malformed_responses(context: &Context<'_>) -> CheckResult {
     let mut count = 0;
     for body in context.until_timeout(bodies) {
         count += 1;
-        // A mutation may leave a usable response. Only `{}`, which is always among the variants,
-        // certainly has no ciphertext.
+        // A mutation may leave a usable response, so a success is a finding only for `{}`. That
+        // has no ciphertext, and is always among the variants.
         let actual = match kms.wrap(&settings, &|_, _| Ok((200, body.clone().into()))) {
             Err(error) if error.failure.kind == FailureKind::Trap => error.failure.to_string(),
             Ok(_) if body == "{}" => "metadata".to_owned(),

@@ -282,7 +282,7 @@ impl Call {
             // block. It tries the rejections (401 and 403) first, and leaves the outages for last.
             OUTAGES.to_vec()
         } else {
-            // `variations` has tried every failure with the same responses.
+            // `variations` has tried every failure with an example of the main block.
             Vec::new()
         };
 

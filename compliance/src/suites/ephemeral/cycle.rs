@@ -21,7 +21,7 @@ use crate::subject::{Ephemeral, Failure, Lease, Settings};
 const MAXIMUM_BLOCKS: usize = 16;
 
 /// Runs the main block, and then each other block that has the test service's address, `{{mock}}`.
-/// The component can reach no other address. Without network access, only the main block runs.
+/// For a component without a service, that leaves only the main block.
 pub(super) fn run_all(context: &Context<'_>) -> Result<Vec<Leases>, Skip> {
     let (_, main) = context.ephemeral_case()?;
     let first = run_block(context, main.clone(), BlockOrigin::Case, String::new())?;
