@@ -96,7 +96,8 @@ impl BlockGrants {
         let is_variable = self.attributes.has_variable_key(protocol);
         self.own.iter().filter(move |grant| {
             // The operator approves a value for every workspace by adding `unwrap_only` to a copy
-            // of the block's grant. The older grants that `bind` withdraws name no block.
+            // of the block's grant. `bind` also sets that flag, but on older grants, which normally
+            // name no block.
             let is_approved_by_hand = grant.unwrap_only && grant.block.is_some();
             !is_variable || is_approved_by_hand || keys_in_body(grant) == keys
         })

@@ -48,9 +48,9 @@ struct BlockToReview<'a> {
 }
 
 impl Review {
-    /// Whether `keyhost pin` must review the component `name` even if it is bundled, and so has no
-    /// pin. A block of `http_kms` chooses the field for the data key itself, and needs a grant if
-    /// keyhost does not know that field.
+    /// Whether `keyhost pin` must review the component `name` even if it is bundled, and so needs
+    /// no pin. A block of `http_kms` chooses the field for the data key itself, and needs a grant
+    /// if keyhost does not know that field.
     #[doc(hidden)]
     pub fn concerns_bundled(config: &Config, name: &str) -> bool {
         name == http_kms::ID && block::addresses(config, name).next().is_some()
@@ -161,7 +161,7 @@ impl GrantUpdate {
         for grant in required {
             if !grants::is_granted(&all, grant) {
                 // The new grant supersedes an `unwrap_only` copy that an upgrade left of the same
-                // requests. One that names a block is the operator's own, and stays.
+                // requests. One that names a block counts as the operator's own, and stays.
                 all.retain(|old| {
                     let was_withdrawn = old.unwrap_only && old.block.is_none();
                     !(was_withdrawn && grants::same_requests(old, grant))

@@ -196,8 +196,8 @@ impl Encryption {
     }
 
     /// Like [`Encryption::render`], for the commands that keyhost itself runs on a unit's state.
-    /// `module` is the unit's own directory, or a *scratch module*: a temporary one with only its
-    /// backend settings.
+    /// `module` is the directory whose files `tofu` reads. It may be a *scratch module*: a
+    /// temporary one with only the unit's backend settings.
     pub(super) fn render_state_command(
         &self,
         agent: &Agent,
@@ -279,8 +279,8 @@ impl Encryption {
             return blocks::format(writer.blocks.into_body()).map(Zeroizing::new);
         }
 
-        // In two cases, `tofu` writes a state without asking the agent for a key. A probe is a
-        // dummy target that makes it call the agent anyway.
+        // `tofu` requests no key to write a state with a method that is not keyhost's. If the agent
+        // still has something to check, a dummy target, the *probe*, makes `tofu` call it anyway.
         let exports_blocks = self.migration == Migration::To(OtherMethod::OpenTofu);
         if invocation.mode == Mode::Wrapper && writes_plaintext {
             // The wrapper may reach a unit whose own configuration encrypts.
@@ -314,7 +314,7 @@ impl Encryption {
             match (&target.name, &self.migration) {
                 // After a migration away from keyhost, plans are no longer keyhost's to encrypt.
                 (TargetName::Plan, Migration::To(_)) => {}
-                // A migration from another method reads only states with that method.
+                // A migration from another method applies only to states, so plans keep their keys.
                 (TargetName::Plan, _) => {
                     writer.target(&target, &Migration::None, survey.has_plan_fallback)?
                 }

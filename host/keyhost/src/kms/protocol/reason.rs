@@ -4,6 +4,7 @@
 //! apply, in this order:
 //!
 //! 1. The whole reason is withheld if it contains a secret that keyhost knows, or binary data.
+//!    The values of a login are masked first.
 //! 2. After an unwrap or a login, the response may hold a key or token that keyhost does not know.
 //!    So [`safe_beginning`] shows only the leading clauses that have no room for one:
 //!
@@ -51,7 +52,7 @@ const REDACTED: &str = "[redacted]";
 /// The length of the longest ordinary word.
 const LONGEST_WORD: usize = 20;
 
-/// The length of the shortest ordinary word in capitals. `DISABLED` is ordinary, and `KMS` opaque.
+/// The length of the shortest ordinary word in capitals. `DISABLED` is ordinary, and `AES` opaque.
 const SHORTEST_CAPITAL_WORD: usize = 5;
 
 /// The ordinary words of fewer than three letters.

@@ -154,7 +154,6 @@ fn lost_values(before: &Protocol, grants: &BlockGrants, after: &Protocol) -> Vec
 
     grants
         .earlier(before)
-        // The old release does not contact other URLs either, so their data is not lost here.
         .filter(|grant| grant.wrap_url == before.service.wrap_url)
         .flat_map(|grant| &grant.wrap_fields)
         .filter(|field| !before.service.wrap_fields.contains(field))

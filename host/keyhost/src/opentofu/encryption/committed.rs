@@ -185,8 +185,8 @@ impl Generator<'_, '_> {
     }
 }
 
-/// The value of `keyhost external --for`, or `None` if the default, `state`, will do. Two kinds of
-/// provider need to know the target:
+/// The value of `keyhost external --for`. Without that option, a request counts as the state's. Two
+/// kinds of provider get it:
 ///
 /// - An `age` block with `refuse_reader_changes` refuses to change who can decrypt the state. That
 ///   must not apply to a plan or a remote state.

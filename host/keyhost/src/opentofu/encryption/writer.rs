@@ -167,9 +167,10 @@ impl Writer<'_> {
                 }
             };
 
-            // `tofu` encrypts with the first method that it gets, even if another entry added none.
+            // `tofu` encrypts with the first method that it gets. That need not be the target's
+            // first entry, because `other_methods` can return none.
             let is_primary = methods.is_empty();
-            // Except with normal access, decryption is left to the agent's method.
+            // With read-only or rewriting access, decryption is left to the agent's method.
             let is_needed = match self.access {
                 Access::ReadWrite => true,
                 Access::Rewrite => is_primary,

@@ -41,7 +41,8 @@ use crate::opentofu::state_resolution::tree::{Listing, Tree};
 use crate::opentofu::state_resolution::unreadable::Unreadable;
 use crate::paths::{canonical, module_name, shown};
 
-/// The arguments that suggest a write. Without one, only an `init` is [`Evidence`] of use.
+/// The arguments that suggest a write by `tofu` or Terragrunt. Without one, only an `init` is
+/// [`Evidence`] that they used a module.
 const WRITING_WORDS: [&str; 5] = ["apply", "destroy", "import", "push", "refresh"];
 
 /// The total timeout for reading remote states.

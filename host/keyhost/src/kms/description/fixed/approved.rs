@@ -61,8 +61,8 @@ impl ApprovedValues {
         }
     }
 
-    /// The approved values of an unwrap field, the current one first. If there are none, stored
-    /// metadata may set any value.
+    /// The approved values of an unwrap field, starting with the current one if the wrap request
+    /// has it. If there are none, stored metadata may set any value.
     pub(crate) fn of(&self, name: &str) -> Vec<&str> {
         let same_name = self.values_where(|other| normalize(other) == normalize(name));
         // The wrap request may have the key under another name, as `key_id` for a stored `kid`. The
@@ -169,7 +169,7 @@ pub(crate) fn check_key_is_named(
         .filter_map(Value::as_str)
         .chain(key_names(attributes));
     let is_in_fields = fields.iter().any(|(name, _)| approved.restricts_key(name));
-    // If the wrap body names no key, the URLs select it, and both address the same key.
+    // If the wrap body names no key, both URLs address the same one, or the service's default.
     let is_in_url = keys.is_empty() || names.any(|key| endpoints.mentions(key));
     if is_in_fields || is_in_url {
         return Ok(());

@@ -3,9 +3,9 @@
 //! `tofu` buries such an error in its own output, and Terragrunt repeats it for each module. So the
 //! *agent*, which serves the keys, records them, and this file makes one message of each reason.
 //!
-//! If the command is `tofu` or Terragrunt, the agent *defers* errors: `tofu` gets only a summary,
-//! and every error must be printed here. Under any other program, which may run for hours, `tofu`
-//! gets the whole error at once, and [`needs_repeating`] selects those that are printed again.
+//! If the command is `tofu` or Terragrunt, the agent *defers* errors: except with `-json`, `tofu`
+//! gets only a summary, so every error must be printed here. Under any other program, `tofu` gets
+//! the whole error at once, and [`needs_repeating`] selects those that are printed again.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
