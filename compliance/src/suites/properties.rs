@@ -2,8 +2,8 @@
 //! mistake is found even if the author wrote no case for it.
 //!
 //! This file lists the checks, and has what they share. [`Exploration`] generates the blocks from
-//! those of the author's case file, and a [`Probe`] runs them without contacting any service. A
-//! check reports *findings*, which fail the component, and *notes*, which do not.
+//! those of the author's case file, and a [`Probe`] runs them, normally without contacting any
+//! service. A check reports *findings*, which fail the component, and *notes*, which do not.
 //!
 //! Some behavior looks like a mistake but may be intended, such as an attribute that selects
 //! another key. The author then *declares* it, as in `selects_key = ["info"]` under `[declared]`.

@@ -120,7 +120,8 @@ fn compare_keys(previous: &Previous<'_>, context: &Context<'_>) -> CheckResult {
         }
     }
 
-    // Nothing is lost, but the check passes only if it has covered each of the operator's blocks.
+    // No loss was found, but the check must not pass if one of the operator's blocks could not be
+    // compared. A block that the old release rejects is exempt, and has a note instead.
     if let Some(reason) = first_uncompared {
         return Err(Skip::Blocked(reason));
     }

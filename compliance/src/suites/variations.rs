@@ -139,7 +139,8 @@ impl<'a> Original<'a> {
             self.try_change(&change, results);
         }
 
-        // Every variation has run, so the checks need not try rejections with this block again.
+        // Every variation has run. If this is the main block, the search for secrets and for hidden
+        // rejections need not repeat them.
         results.covers_main_block |= self.example.attributes.is_empty();
     }
 

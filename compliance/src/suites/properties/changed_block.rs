@@ -8,7 +8,7 @@
 //! |---|---|---|
 //! | Old data is read with the new `iterations` | `lost` | Always a finding |
 //! | Another `key_name` selects another key | `selecting` | Must be declared in `selects_key` |
-//! | The request goes to another host | `rerouting` | A note, unless declared |
+//! | A KMS's request goes to another host | `rerouting` | A note, unless declared |
 //!
 //! The edits are between blocks that the suite has generated. A *base* is a working block from
 //! which others were derived, and the first is the *main block*. A *family* is a working block,

@@ -8,8 +8,8 @@
 //! 1. [`without_effect`] drops each attribute whose effect is shown in any way, or that the case
 //!    file declares in `no_effect`.
 //! 2. For each remaining one, [`doubt`] looks for a reason why the component may still be correct.
-//!    With such a reason, the attribute only needs a declaration, and is a note for a version 1
-//!    case file. Without one, it is certainly ignored, which fails with either version.
+//!    A version 2 case file fails either way, for lack of the declaration. Version 1 has no
+//!    declarations, so it gets only a note if there is such a reason, and fails otherwise.
 
 use std::sync::atomic::Ordering;
 
@@ -364,8 +364,8 @@ fn changes_validation(
     let Generated { probe, blocks, .. } = generated;
     let usual = generated.main.block.value(attribute);
 
-    // For a number, these are the smallest and the largest other value. Other types keep the order
-    // in which they were found.
+    // The extremes of a number are its smallest and its largest other value, and being unset counts
+    // as the smallest. Other types keep the order in which their values were found.
     let mut others = blocks.values(attribute);
     others.retain(|value| value.as_ref() != usual);
     others.sort_by_cached_key(|value| value.as_ref().and_then(|value| value.as_i64()));

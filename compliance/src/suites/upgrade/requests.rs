@@ -18,15 +18,16 @@ use crate::suites::properties::Generated;
 /// The parts of a request that may change between releases.
 #[derive(Default)]
 pub(super) struct Tolerance {
-    /// The segments that may disappear: the API's constants, and those passed to [`Self::accept`].
+    /// The segments that may disappear: the API's constants, and those that [`Self::accept`] adds.
     constants: BTreeSet<String>,
     /// The parts that may change or disappear, whatever their value. See [`Self::accept`].
     accepted: BTreeSet<PartName>,
 }
 
 impl Tolerance {
-    /// Takes a segment for a constant if the old release's URL has it for every generated block.
-    /// Without generated blocks, no segment is known to be one.
+    /// Takes a segment for a constant if the old release's unwrap URL has it for every generated
+    /// block. Only a KMS component writes a key offline and has such a URL. For any other, or
+    /// without generated blocks, no segment is known to be a constant.
     pub(super) fn new(old: Option<&Generated<'_>>) -> Self {
         let Some(old) = old else {
             return Self::default();
@@ -108,7 +109,7 @@ impl Tolerance {
             }
 
             // A value may move only if the new request has no part with its old name.
-            // One that keeps its name must also keep its JSON type, because `3` is not `"3"`.
+            // A stored one that keeps its name must keep its JSON type, because `3` is not `"3"`.
             let is_sent = if new.parts.iter().any(|(other, _)| other == name) {
                 new.parts.contains(&(name.clone(), value.clone()))
                     && old.integers.contains(name) == new.integers.contains(name)

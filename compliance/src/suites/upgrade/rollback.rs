@@ -76,7 +76,7 @@ fn loss(backward: &Releases<'_>, block: &TrialBlock) -> Option<String> {
 
     // The new release may send more to a KMS, such as a header, without storing anything else. That
     // is no loss if the old release makes the same unwrap request for the new metadata as for its
-    // own. The two are comparable, because the wrap responses come from the case files.
+    // own. That assumes that the case files of both releases supply the same wrap response.
     let own = old_release.run(block).ok()?.written?;
     let metadata = written.metadata.as_deref();
     let is_read_as_own =

@@ -143,8 +143,8 @@ fn compare(writer: &Context<'_>, reader: &Context<'_>, sample: &Sample<'_>) -> O
                 Err(failure) => Some(Recovery::Lost(failure.to_string())),
             }
         }
-        // A request cannot be compared with a key. Such a pair does not pass for that: the caller
-        // goes on to other blocks, and skips the check if nothing was compared.
+        // Only one release is a KMS component, and its request cannot be compared with a key. The
+        // sample then does not count, and a check that has compared nothing is skipped.
         (Some(_), None) | (None, Some(_)) => None,
     }
 }

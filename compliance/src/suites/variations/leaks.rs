@@ -1,8 +1,8 @@
 //! Searches a run of an example for secrets in its errors, its log and its plain outputs, which are
 //! the outputs of a lease that are not marked secret.
 //!
-//! The run is either the *original* one, or a variation in which the service fails. Two kinds of
-//! values must not appear:
+//! The run is either the *original* one, or a variation in which the service fails or sends an
+//! empty field. Two kinds of values must not appear:
 //!
 //! - A *secret* is a value that the host knows to be secret, and that the component saw in
 //!   plaintext. Even a fragment of it is a leak.
