@@ -277,7 +277,7 @@ impl<'a> Inventory<'a> {
     /// if that fails, or if no server has been started.
     ///
     /// Every server finds the configuration nearest to the site. The first server's own
-    /// configuration applies only if there is none.
+    /// configuration applies if there is none, or if an option such as `--config` has named it.
     pub(crate) fn unit_at(&self, site: &Site, workspace: &str) -> Option<Unit> {
         let resolver = &self.servers.first()?.agent().resolver;
         resolver

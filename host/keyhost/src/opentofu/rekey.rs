@@ -258,7 +258,7 @@ impl Module<'_> {
         module.require_encryption(workspace, goal)?;
         self.check_key(workspace, goal, &snapshot, Run::Real)?;
 
-        // If `tofu` wrote nothing, the copy lacks the new encryption, and `read_back` fails.
+        // `read_back` checks the copy's encryption, whichever `Write` this returns.
         module.write(workspace, &intent, &snapshot, lock_timeout)?;
         module
             .read_back(workspace, goal, lock_timeout)

@@ -1,14 +1,12 @@
 //! Reports how a state in its backend is encrypted, and how that differs from the configuration.
 //!
 //! keyhost has `tofu` read the state, and sees which method decrypts it and which metadata the key
-//! providers stored. Each difference is one of [`Status::problems`]. There are three kinds:
+//! providers stored. Each difference is one of [`Status::problems`]. Most are the state's own,
+//! such as a fallback key or other *readers* (those who can decrypt it). [`Status::needs_rekey`]
+//! counts every problem except these two kinds, which a rekey does not fix:
 //!
-//! - The state's own, such as a fallback key or other *readers* (those who can decrypt it).
 //! - Entries of a team's key file that need an outdated KMS key version.
-//! - Settings that would accept a forged state. These come last.
-//!
-//! A rekey fixes only the first kind, so [`Status::needs_rekey`] counts every problem that is not
-//! of the other two.
+//! - Settings that would accept forged data. These come last.
 //!
 //! A *generation* is one version of a team key's secret. A *drill* (`--recovery-identity`) tests
 //! only that the offline recovery key decrypts the state.
@@ -220,7 +218,7 @@ impl Module<'_> {
             // With keyhost's key, the state could not be read in its own directory.
             Some(neighbour::advice(module))
         } else if status.is_undecryptable() && !providers.config.has_target(&TargetName::State) {
-            // The configuration has lost its `state` block, without which no rekey can succeed.
+            // The configuration may have lost its `state` block, without which a rekey fails.
             Some(RESTORE_STATE_BLOCK.to_owned())
         } else {
             passed_over.or_else(|| doubtful_variable.map(|name| before_rekey(providers, name)))
@@ -270,7 +268,7 @@ impl Module<'_> {
     }
 
     /// Reads a state and compares it with the configured key. This is the first step of
-    /// [`Module::status`], and all that `team retire` needs.
+    /// [`Module::status`], and `team retire` uses it without the others.
     pub(crate) fn compare(&self, workspace: &str, session: &Session) -> Result<Status> {
         let (mut status, read) = self.examine(workspace)?;
         if !status.exists {

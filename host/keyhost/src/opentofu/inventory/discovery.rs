@@ -1,8 +1,8 @@
 //! Walks a directory tree to find the modules, Terragrunt units and stacks that may have states.
 //!
 //! This first step of a scan only reads files. Each such directory becomes a [`Candidate`], which
-//! the scan examines later. A directory that is excluded or cannot be examined is reported too, and
-//! the walk does not continue below it.
+//! the scan examines later. An excluded candidate and a directory that cannot be examined are
+//! reported too, and the walk does not continue below them.
 //!
 //! A symbolic link gives a directory a second path. Terragrunt does not resolve links, so a unit
 //! can have another state under that path, and becomes a second candidate. A plain module stays one

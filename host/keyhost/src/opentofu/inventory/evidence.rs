@@ -115,6 +115,7 @@ impl Evidence<'_> {
         // If a complete `backend` block differs from the saved backend, it was usually edited, and
         // opening the stale location fails with an error that says so. The one gap that the
         // difference has caused moves to that location, so that it shows only if the opening works.
+        // It stays in `gaps` if the location has a gap already.
         if has_complete_block && let Some(stale) = locations.iter_mut().find(|one| one.may_be_stale)
         {
             stale.gap = stale.gap.take().or_else(|| gaps.pop());

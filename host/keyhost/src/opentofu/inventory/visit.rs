@@ -70,7 +70,7 @@ impl Inventory<'_> {
         work: impl Fn(&Module<'_>, &str) -> Result<T> + Sync,
         mut report: impl FnMut(Visited<T>) -> ControlFlow<()> + Send,
     ) {
-        // Each configuration has its own server for keys, and so needs its own runner. They share
+        // A runner gets its keys from one server, so each server needs its own. The runners share
         // `first_keys`, with which a rekey notices that the keys change between two states.
         let first_keys = FirstKeys::default();
         let runners: Vec<_> = (0..self.servers.len())

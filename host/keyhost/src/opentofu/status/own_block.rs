@@ -101,8 +101,8 @@ fn methods_of<'a>(outline: &'a Outline, name: &TargetName) -> Option<&'a [OwnMet
 }
 
 /// The data for which the block has no target, with the methods that `tofu` uses instead. A plan is
-/// then unencrypted. A remote state that the module may read gets the `default` target's methods.
-/// The default can be listed twice, which only repeats its check.
+/// then unencrypted. A remote state that the module may read gets the `default` target's methods,
+/// or is unencrypted without that. The default can be listed twice, which only repeats its check.
 fn missing_targets(
     outline: &Outline,
     module: &Survey,

@@ -27,8 +27,8 @@ impl Evidence<'_> {
     /// The error for a declaration that cannot be evaluated. If the module's own files are at
     /// fault, it says how to do without them.
     pub(super) fn declaration_error(&self, declaration: &Declaration, error: Error) -> Error {
-        // A declaration that names a backend type bypasses the module's `backend` block. If it
-        // works with any type, that block caused the error.
+        // A declaration that names a backend type, whichever it is, bypasses the module's `backend`
+        // block. If the declaration then works, that block caused the error.
         let mut bypassing = declaration.clone();
         bypassing.backend = Some("local".to_owned());
         let has_files = declaration
@@ -65,7 +65,8 @@ impl Evidence<'_> {
         let block = match (pattern_of(self.backend_files), evaluated) {
             // The module has backend files that no declaration uses.
             (Some(files), _) => ModuleBlockContent::BackendFile(files),
-            // Without variables, the rest comes from a variable such as `PG_CONN_STR`, or a file.
+            // The block uses no variable, so the rest comes from the environment (`PG_CONN_STR`,
+            // for example) or from a backend file.
             (_, Ok((backend, variables))) if variables.is_empty() => {
                 if backend.is_completed_by(self.environment) {
                     ModuleBlockContent::Empty
@@ -155,8 +156,9 @@ impl Evidence<'_> {
 
 /// The block that would declare an unused file, in the manner of the module's `first` declaration.
 ///
-/// If that consists of at most one file, the new block just has `file` in its place. Otherwise
-/// keyhost cannot tell which settings to keep, and points to the declaration as an example.
+/// If that lists nothing, or only one entry of the same kind as `file`, the new block has only
+/// `file`. Otherwise the block may need other settings too, so keyhost points to the declaration as
+/// an example. It also does so for a backend file if the declaration names the backend's type.
 pub(super) fn block_for_file(
     first: &Declaration,
     file: &str,
