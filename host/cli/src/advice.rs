@@ -43,7 +43,7 @@ const WORKSPACE: &str = "TF_WORKSPACE";
 /// The directory, environment and options of suggested commands.
 ///
 /// It holds no value that may be secret, because it is printed, and because `exec` serializes it
-/// into its command's environment. The fields that serde skips describe only a message at hand.
+/// into its command's environment.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Advice {
     /// The absolute working directory. The relative paths below start here.
@@ -139,8 +139,7 @@ impl Advice {
     }
 
     /// Aims all commands at one team key file, by setting whatever chooses that file: the
-    /// directory, `--key`, the workspace and the variables. This replaces any earlier aim at a
-    /// module or a key file.
+    /// directory, `--key`, the workspace and the variables.
     pub(crate) fn select(mut self, key: &Selector) -> Self {
         self.for_team = None;
         self.module = None;

@@ -220,7 +220,7 @@ impl Global {
     }
 }
 
-/// Converts an error to `anyhow`. A [`ConfigError`] is unwrapped first, because it then gets a more
+/// Converts an error to `anyhow`. A `ConfigError` is unwrapped first, because it then gets a more
 /// specific `help:` line.
 pub(crate) fn unwrap_config_error(error: keyhost::Error) -> anyhow::Error {
     match error {

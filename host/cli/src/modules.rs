@@ -244,8 +244,9 @@ pub(crate) struct Gaps {
 }
 
 impl Gaps {
-    /// Gaps have three degrees. An empty location may just not be deployed yet, and fails no
-    /// command. A *mistake* is a gap that no correct setup has. All others lie in between.
+    /// Gaps have three degrees. A *mistake* is a gap that no correct setup has, such as an empty
+    /// location that was declared with a wildcard. Any other empty location may just not be
+    /// deployed yet, and fails no command. The remaining gaps lie in between.
     fn report(&mut self, gap: Gap) {
         let is_error = match self.purpose {
             // These commands print "no state" for the location, so a warning would repeat that.

@@ -320,11 +320,11 @@ impl Advice {
         }
     }
 
-    /// Whether the configuration that commands will load may declare a variable. If this process
-    /// has not loaded that configuration, it may.
+    /// Whether the configuration that commands will load may declare a variable. It may if no
+    /// loaded configuration applies to the directory in which they run.
     fn declares(&self, variable: &str) -> bool {
-        // A named configuration applies in every directory. Otherwise the nearest one above does.
-        // That is the last match, because a directory sorts before its subdirectories.
+        // A named configuration applies in every directory. Otherwise take the nearest loaded one
+        // above. That is the last match, because a directory sorts before its subdirectories.
         self.declared
             .iter()
             .rfind(|(directory, _)| self.config.is_some() || self.here().starts_with(directory))

@@ -141,8 +141,8 @@ impl Advice {
         self.variables.clone_from(&outer.variables);
         self.required.clone_from(&outer.required);
 
-        // `exec` removes every `KEYHOST_VAR_…` from its command's environment. This process reads
-        // the other environment variables itself.
+        // Without `--keep-env`, `exec` removes every `KEYHOST_VAR_…` from its command's
+        // environment. This process reads the other environment variables itself.
         self.environment.clone_from(&outer.environment);
         self.environment
             .retain(|name, _| name.starts_with(OWN_PREFIX));
@@ -197,8 +197,8 @@ impl Advice {
         }
     }
 
-    /// Records which `--var` variables `config` declares. A command for that configuration repeats
-    /// only those.
+    /// Records which `--var` variables `config` declares, so that a command for that configuration
+    /// can leave out the others.
     fn add_declarations(&mut self, config: &Config) {
         if self.variables.is_empty() {
             return;

@@ -102,7 +102,7 @@ impl Global {
             identity.load()?;
         }
 
-        // Unless the user named a configuration, each module gets the keys of its nearest one.
+        // Unless the user named a configuration, the agent searches for that of each module.
         let options = Options::new(path, inputs).lookup(self.named_config().is_none());
         Ok(self.with_providers(options))
     }

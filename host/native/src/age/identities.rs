@@ -1,6 +1,6 @@
 //! Finds the user's private keys, which age calls identities.
 //!
-//! A user may have several keys, of which only one can decrypt a given age file. Some are free to
+//! A user may have several keys, and not all of them can decrypt a given age file. Some are free to
 //! try, while others cost a passphrase prompt, a password manager or the touch of a hardware key.
 //! The rules are:
 //!

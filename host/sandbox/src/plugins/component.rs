@@ -3,10 +3,10 @@
 //! Every call runs in a fresh instance, through `Component::call`. The sibling modules wrap it for
 //! each kind of plugin.
 //!
-//! A component does not see its secret attributes. It gets a *handle* for each, and asks the host
-//! to derive further keys from handles. The host only records these requests, as a *recipe*, and
-//! returns them with the answer for the caller to compute. A component with the `secrets` grant
-//! may also *reveal* a handle's bytes during the call.
+//! A component does not see its secret attributes. Unless it is a KMS component, it gets a *handle*
+//! for each, and asks the host to derive further keys from handles. The host only records these
+//! requests, as a *recipe*, and returns them with the answer for the caller to compute. A component
+//! with the `secrets` grant may also *reveal* a handle's bytes during the call.
 
 use std::mem::take;
 use std::sync::Arc;
@@ -252,8 +252,8 @@ impl Component {
 
             let fuel_left = store.get_fuel().unwrap_or(0);
             let state = store.data_mut();
-            // `Made` cannot express Argon2id or HKDF, so this fails for them. Only a key provider
-            // may request those, and `provide_recipe` has taken its recipe by now.
+            // `Made` cannot express Argon2id or HKDF, so this fails if the recipe has one. Only
+            // `provide_recipe` supports those, by taking the recipe before this point.
             let made = take(&mut state.recipe)
                 .into_made(take(&mut state.texts))
                 .map_err(|error| CallError::Fault(Fault::internal(&error)))?;

@@ -73,8 +73,8 @@ impl<T: Clone> PromptCache<T> {
 
     /// Calls `fetch`, unless it has succeeded before or has just failed in any way.
     ///
-    /// `fetch` runs another program, such as a password manager, which may prompt. It holds
-    /// [`TERMINAL`] meanwhile, so it would deadlock if it prompted through this module.
+    /// `fetch` runs another program, such as a password manager, which may prompt. [`TERMINAL`] is
+    /// locked meanwhile, so `fetch` would deadlock if it prompted through this module.
     pub(super) fn get_or_fetch(
         &self,
         id: Digest,

@@ -146,7 +146,7 @@ impl<'p, T, F: Fn(&PrivateKey) -> Attempt<T>> KeySearch<'p, F> {
             match (self.attempt)(key) {
                 Ok(found) => return Some(found),
                 Err(DecryptError::NoMatchingKeys) => self.failure.add_unmatched(name),
-                // These are faults of the age file, so no other key would do better.
+                // These are faults of the age file, and not of the key.
                 Err(
                     error @ (DecryptError::InvalidHeader
                     | DecryptError::InvalidMac

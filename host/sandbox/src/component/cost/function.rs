@@ -8,7 +8,7 @@
 //! 2. Each use of a local costs an amount for the blocks and loops since its last use; see
 //!    [`LiveLocals`].
 //!
-//! The constants are in bytes. They are measurements of wasmtime 48, rounded up. The parent module
+//! The costs are in bytes. They are measurements of wasmtime 48, rounded up. The parent module
 //! compares the result with its budgets, and its tests have the shapes that must be refused.
 
 use std::mem;
@@ -124,8 +124,8 @@ pub(super) fn estimate(
 /// The memory that compiling an operator of `length` bytes takes. Adds the values that are live
 /// meanwhile to `live_values`.
 ///
-/// An operator of a proposal that the engine does not enable, such as an atomic one, counts as
-/// plain here, and the validator then refuses it. Enabling a proposal means adding its operators.
+/// An operator of a proposal that the engine does not enable, such as an atomic one, has no
+/// case here, because the validator refuses it next. Enabling a proposal means adding its costs.
 fn estimate_operator(
     operator: &Operator<'_>,
     length: usize,
