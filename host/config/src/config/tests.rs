@@ -1,14 +1,17 @@
+use std::fs;
 use std::path::Path;
 
 use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
+use tempfile::TempDir;
 
-use crate::Config;
 use crate::blocks::method::Method;
 use crate::blocks::target::{Target, TargetName};
 use crate::load::inputs::Inputs;
 use crate::parse::syntax::Syntax;
 use crate::source::{ConfigError, Source};
+use crate::{Config, Context};
 
 const FILE: &str = r#"encryption {
   key_provider "static" "k" {
@@ -230,4 +233,37 @@ fn errors_in_tf_encryption_give_a_location_but_no_values() {
             "{text}: {error}"
         );
     }
+}
+
+fn directory_with(files: &[(&str, &str)]) -> TempDir {
+    let directory = TempDir::new().expect("directory");
+    for (name, text) in files {
+        fs::write(directory.path().join(name), text).expect(name);
+    }
+    directory
+}
+
+#[test]
+fn null_selects_neither_a_withheld_default_nor_an_earlier_value() {
+    let module = directory_with(&[
+        (
+            "main.tf",
+            "variable x {\nnullable = false\ndefault = 1\n}\nterraform {\nencryption {}\n}",
+        ),
+        ("terraform.tfvars", "x = null"),
+    ]);
+    let inputs = Inputs {
+        module_environment: vec![("x".to_owned(), "2".to_owned())],
+        ..Inputs::default()
+    };
+    let context = Context::default().withhold("x", message!("it is unknown"));
+
+    let config = Config::load_in(&context, module.path(), &inputs).expect("configuration");
+    assert_eq!(config.variable_origin("x"), None);
+    // `tofu` does take the default.
+    assert!(
+        config
+            .conflicting_origin("x", Some(module.path()), None, &[])
+            .is_some()
+    );
 }

@@ -58,6 +58,7 @@ pub(crate) fn of_tofu(
     let mut theirs = Variable {
         value: own.default.clone(),
         origin: Origin::Default,
+        withheld: None,
         is_in_module: false,
         ..own.clone()
     };

@@ -69,12 +69,16 @@ pub(crate) struct Variable {
 }
 
 impl Variable {
-    /// Sets the value, converted to the declared type. Null is ignored unless the variable is
-    /// nullable.
+    /// Sets the value, converted to the declared type. Unless the variable is nullable, null
+    /// selects the default, even over an earlier value.
+    ///
+    /// Without a default, such a null is ignored. `tofu` refuses it, and so has no other key.
     pub(super) fn set(&mut self, name: &str, value: Value, origin: Origin) -> Result<(), String> {
         self.origin = origin;
         if self.is_nullable || !value.is_null() {
             self.value = Some(coerce_to_type(self.kind.as_ref(), name, value)?);
+        } else if self.default.is_some() {
+            self.value = self.default.clone().filter(|_| self.withheld.is_none());
         }
         Ok(())
     }
