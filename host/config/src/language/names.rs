@@ -80,7 +80,7 @@ impl Symbols {
             .collect();
 
         for (name, variable) in &self.variables {
-            if let Some(fault) = &variable.fault
+            if let Some(fault) = variable.fault()
                 && used
                     .iter()
                     .any(|expression| self.has_variable(expression, name))

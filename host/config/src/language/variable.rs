@@ -63,9 +63,10 @@ pub(crate) struct Variable {
     pub(super) withheld: Option<Message>,
     /// Whether a module file declares the variable, so that it may have nothing to do with keys.
     pub(super) is_in_module: bool,
-    /// The first error in the type or a value of such a variable. A later valid value does not
-    /// clear it.
-    pub(crate) fault: Option<ConfigError>,
+    /// The error in the type or default of such a variable, which no value can make up for.
+    pub(super) declaration_fault: Option<ConfigError>,
+    /// The error in its latest value. OpenTofu never evaluates a value that another overrides.
+    pub(super) value_fault: Option<ConfigError>,
 }
 
 impl Variable {
@@ -107,17 +108,25 @@ impl Variable {
             .and_then(|value| coerce_to_type(kind, name, value).ok());
     }
 
-    /// Keeps an error as the variable's `fault` if it can wait, and otherwise returns it. It cannot
-    /// wait if the variable is written for keyhost: in keyhost's own file, or with a source.
-    pub(super) fn defer(&mut self, result: Result<(), ConfigError>) -> Result<(), ConfigError> {
+    /// Turns an error into a fault if it can wait, and otherwise fails with it. It cannot wait if
+    /// the variable is written for keyhost: in keyhost's own file, or with a source.
+    fn defer(
+        &mut self,
+        result: Result<(), ConfigError>,
+    ) -> Result<Option<ConfigError>, ConfigError> {
         match result {
             Err(error) if self.is_in_module && self.source.is_none() => {
-                self.fault.get_or_insert(error);
                 self.value = None;
-                Ok(())
+                Ok(Some(error))
             }
-            result => result,
+            result => result.map(|()| None),
         }
+    }
+
+    pub(crate) fn fault(&self) -> Option<&ConfigError> {
+        self.declaration_fault
+            .as_ref()
+            .or(self.value_fault.as_ref())
     }
 
     pub(crate) fn has_value(&self) -> bool {
@@ -195,7 +204,7 @@ fn declarations(
         let is_in_module = is_module_file(sources.of(&block.span).name());
         let mut variable = decode_declaration(evaluator, directory, is_in_module, block)?;
         let decoded = decode_type_and_default(evaluator, &name, block, &mut variable);
-        variable.defer(decoded)?;
+        variable.declaration_fault = variable.defer(decoded)?;
 
         if variables.contains_key(&name) {
             let message = format!("the variable \"{name}\" is declared twice");
@@ -345,7 +354,8 @@ fn decode_declaration(
         source,
         withheld: None,
         is_in_module,
-        fault: None,
+        declaration_fault: None,
+        value_fault: None,
     })
 }
 
@@ -452,7 +462,7 @@ pub(super) fn read_file<'a>(
                     .set(&attribute.name, value, origin.clone())
                     .map_err(|message| evaluator.error(&attribute.span, message))
             });
-            variable.defer(result)?;
+            variable.value_fault = variable.defer(result)?;
         }
     }
     Ok(())
@@ -467,7 +477,8 @@ pub(super) fn set_from_string(
     origin: Origin,
 ) -> Result<(), ConfigError> {
     let result = parse_and_set(variable, name, text, scope, origin);
-    variable.defer(result)
+    variable.value_fault = variable.defer(result)?;
+    Ok(())
 }
 
 fn parse_and_set(

@@ -275,7 +275,7 @@ pub fn values(
 
     let mut values = Map::new();
     for (name, variable) in all.into_iter().filter(|(name, _)| names.contains(name)) {
-        match exact_json(&name, variable) {
+        match exact_json(&name, &variable) {
             Ok(value) => {
                 values.insert(name, value);
             }
@@ -288,9 +288,9 @@ pub fn values(
 }
 
 /// A variable's value as JSON. Fails if its type or value was invalid, or if JSON would change it.
-fn exact_json(name: &str, variable: Variable) -> Result<Value, ConfigError> {
-    if let Some(fault) = variable.fault {
-        return Err(fault);
+fn exact_json(name: &str, variable: &Variable) -> Result<Value, ConfigError> {
+    if let Some(fault) = variable.fault() {
+        return Err(fault.clone());
     }
 
     // The two differ for a number with too many digits, which becomes a string or is rounded.
