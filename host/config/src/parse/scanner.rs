@@ -181,7 +181,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// Skips a string, a heredoc, a pair of brackets or a single byte.
+    /// Skips a string, a heredoc, a pair of brackets, a name, a number or a single byte.
     fn token(&mut self) -> Option<()> {
         if self.is_at_root() {
             self.roots.push(self.at);
@@ -195,18 +195,26 @@ impl<'a> Scanner<'a> {
             b'{' => {
                 self.skip_lines()?;
                 // Line breaks separate the items of an object, but mean nothing in a `for`.
-                let has_lines = self.is_at_root() || !matches!(self.word(), Some(b"for"));
+                let has_lines = self.run(is_word_part) != b"for";
                 self.brackets(b'}', has_lines)
             }
             b')' | b']' | b'}' => None,
+            // A `-` is an operator in `1e3-var.x` and `-var.x`, but part of the name in `a-var.x`.
+            b'0'..=b'9' => {
+                self.at += self.run(u8::is_ascii_alphanumeric).len();
+                Some(())
+            }
+            byte if byte != b'-' && is_word_part(&byte) => {
+                self.at += self.run(is_word_part).len();
+                Some(())
+            }
             _ => Some(()),
         }
     }
 
     fn is_at_root(&self) -> bool {
-        let continues_name = |byte: &u8| is_word_part(byte) || *byte == b'.';
         (self.rest().starts_with(b"var") || self.rest().starts_with(b"local"))
-            && !self.text[..self.at].last().is_some_and(continues_name)
+            && !self.text[..self.at].ends_with(b".")
     }
 
     fn brackets(&mut self, close: u8, has_lines: bool) -> Option<()> {
@@ -308,14 +316,19 @@ impl<'a> Scanner<'a> {
     }
 
     fn word(&mut self) -> Option<&'a [u8]> {
-        let word = self.rest().split(|byte| !is_word_part(byte)).next()?;
+        let word = self.run(is_word_part);
         self.at += word.len();
         (!word.is_empty()).then_some(word)
     }
 
     fn line(&self) -> &'a [u8] {
+        self.run(|byte| *byte != b'\n')
+    }
+
+    /// The next bytes, as far as they match. They are not skipped.
+    fn run(&self, matches: impl Fn(&u8) -> bool) -> &'a [u8] {
         self.rest()
-            .split(|byte| *byte == b'\n')
+            .split(|byte| !matches(byte))
             .next()
             .unwrap_or_default()
     }

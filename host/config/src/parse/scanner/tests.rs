@@ -96,6 +96,27 @@ fn skeleton(expression: &::hcl::Expression) -> String {
 }
 
 #[test]
+fn a_minus_hides_a_reference_only_inside_a_name() {
+    for (expression, expected) in [
+        ("-var.x", 1),
+        ("1-var.x", 1),
+        ("1e3--local.x", 1),
+        ("a.0-var.x", 1),
+        ("f(a)-var.x", 1),
+        ("{ -var.x = 1 }", 1),
+        ("\"${-var.x}\"", 1),
+        ("a-var.x", 0),
+        ("1-a1-var.x", 0),
+        ("_-var.x", 0),
+        ("é-var.x", 0),
+        ("a.var.x", 0),
+    ] {
+        let scanned = scan(format!("a = {expression}").as_bytes()).expect(expression);
+        assert_eq!(scanned.references().count(), expected, "{expression}");
+    }
+}
+
+#[test]
 fn damaged_files_do_not_panic() {
     let mut random = StdRng::seed_from_u64(3);
     for _ in 0..2000 {
