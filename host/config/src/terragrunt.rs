@@ -110,17 +110,18 @@ fn count_in(source: &Source) -> Option<usize> {
     let mut count = body.blocks("dependency").count();
     for block in body.blocks("dependencies") {
         if let Some(paths) = block.body.attribute("paths") {
-            // Only a list in brackets has a known length. Its elements are not examined.
+            // Only a list in brackets has a known length.
             count += paths.value.expression.as_array()?.len();
         }
     }
     Some(count)
 }
 
-/// Whether the environment may decide which unit or file a `dependency` or `include` block adds.
+/// Whether the environment may decide which units or file a block adds.
 fn has_varying_target(block: &Block) -> bool {
     let deciding: &[&str] = match block.name.as_str() {
         "dependency" => &["config_path", "enabled"],
+        "dependencies" => &["paths"],
         "include" => &["path"],
         _ => return false,
     };
@@ -200,7 +201,10 @@ mod tests {
             ("dependency a { config_path = values.a }", 1),
             ("dependency a { config_path = \"${get_repo_root()}\" }", 1),
             ("dependencies {}\ninputs = { a = dependency.a.outputs }", 0),
-            ("dependencies { paths = [a, b] }\ndependency c {}", 3),
+            (
+                "dependencies { paths = [\"a\", values.b] }\ndependency c {}",
+                3,
+            ),
             ("/*\ndependency a {}\n*/", 0),
             ("locals {\na = read_terragrunt_config(\"a\")\n}", 0),
             ("region: eu-west-1", 0),
@@ -219,6 +223,8 @@ mod tests {
             "dependency a {\nconfig_path = format(\n\"../%s\",\nlocal.a\n)\n}",
             "dependency a { enabled = feature.a.value }",
             "dependencies { paths = local.paths }",
+            r#"dependencies { paths = ["a", get_env("B", "../b")] }"#,
+            "dependencies { paths = [local.a] }",
             r#"{"dependency": {}}"#,
         ] {
             assert_eq!(count(text), None, "{text}");
