@@ -267,3 +267,20 @@ fn null_selects_neither_a_withheld_default_nor_an_earlier_value() {
             .is_some()
     );
 }
+
+#[test]
+fn a_null_default_in_an_override_file_replaces_the_primary_default() {
+    let module = directory_with(&[
+        (
+            "main.tf",
+            "variable x { default = 1 }\nterraform {\nencryption {}\n}",
+        ),
+        ("override.tf", "variable x { default = null }"),
+    ]);
+
+    let config = Config::load(module.path(), &Inputs::default()).expect("configuration");
+    assert_eq!(
+        config.conflicting_origin("x", Some(module.path()), None, &[]),
+        None
+    );
+}

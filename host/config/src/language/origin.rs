@@ -152,10 +152,14 @@ fn set_default(variable: &mut Variable, name: &str, path: &Path) -> Result<bool,
     let body = Syntax::of(path).parse(source, &MODULE_FILE)?;
     let block = body.blocks("variable").find(|block| block.labels == [name]);
     let default = block.and_then(|block| block.body.attribute("default"));
-    // Modules often declare `default = null` for a value that is supplied elsewhere.
-    let Some(default) = default.filter(|default| !default.value.expression.is_null()) else {
+    let Some(default) = default else {
         return Ok(false);
     };
+    // Modules often declare `default = null` for a value that is supplied elsewhere, so null is not
+    // compared. In an override file, it still replaces the defaults of earlier files.
+    if default.value.expression.is_null() {
+        return Ok(true);
+    }
 
     let value = Evaluator::new(&sources, &Scope::of_values()).value(&default.value)?;
     let origin = Origin::ModuleDefault(path.to_owned());
