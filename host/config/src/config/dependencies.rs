@@ -15,7 +15,7 @@ use super::Config;
 use crate::blocks::decode::KeySource;
 use crate::blocks::target::TargetName;
 use crate::language::graph;
-use crate::parse::document::Attribute;
+use crate::parse::document::{Attribute, Block};
 use crate::parse::reference::{self, Address};
 use crate::source::ConfigError;
 
@@ -131,8 +131,7 @@ impl Config {
     ///
     /// A team key is a secret that is encrypted once for each member, and a key provider can be a
     /// member. The members are listed in the team key's file, so here a key provider counts as one
-    /// if nothing in the configuration uses it. Only the blocks of providers, helpers and resources
-    /// are searched for uses of a variable.
+    /// if nothing in the configuration uses it.
     pub(super) fn member_only_variables(&self) -> BTreeSet<&str> {
         if !self.blocks.keys().any(|address| address.kind() == "team") {
             return BTreeSet::new();
@@ -142,17 +141,26 @@ impl Config {
             return BTreeSet::new();
         };
 
-        let is_only_for_members = |variable: &&str| {
-            let uses = |address: &&Address| {
-                self.attributes(address)
-                    .any(|attribute| self.evaluator().has_variable(&attribute.value, variable))
-            };
-            let mut users = self.blocks.keys().filter(uses).peekable();
-            users.peek().is_some() && users.all(|address| !used.contains(address))
+        let mut members = Vec::new();
+        let mut others: Vec<_> = self.encryption.values().map(|(block, _)| block).collect();
+        others.extend(&self.recovery);
+        for (address, plugin) in &self.blocks {
+            if used.contains(address) {
+                others.push(&plugin.block);
+            } else {
+                members.push(&plugin.block);
+            }
+        }
+
+        let is_used_in = |blocks: &[&Block], variable: &str| {
+            blocks
+                .iter()
+                .flat_map(|block| &block.body.attributes)
+                .any(|attribute| self.evaluator().has_variable(&attribute.value, variable))
         };
         self.scope
             .variable_names()
-            .filter(is_only_for_members)
+            .filter(|name| is_used_in(&members, name) && !is_used_in(&others, name))
             .collect()
     }
 }

@@ -284,3 +284,29 @@ fn a_null_default_in_an_override_file_replaces_the_primary_default() {
         None
     );
 }
+
+#[test]
+fn a_secret_that_a_member_shares_with_a_method_or_recovery_is_passed_on() {
+    let text = r#"
+        variable "member" { command = ["echo", "a"] }
+        variable "method" { command = ["echo", "b"] }
+        variable "recovery" { command = ["echo", "c"] }
+        recovery { recipients = [var.recovery] }
+        encryption {
+          key_provider "team" "main" {}
+          key_provider "pbkdf2" "member" {
+            passphrase = "${var.member}${var.method}${var.recovery}"
+          }
+          method "aes_gcm" "main" {
+            keys = key_provider.team.main
+            aad  = [length(var.method)]
+          }
+          state { method = method.aes_gcm.main }
+        }
+    "#;
+
+    let config = merged_over(text, "").expect("configuration");
+    assert_eq!(config.member_only_variables(), ["member"].into());
+    let values = config.read_variables().expect("values");
+    assert_eq!(values.keys().collect::<Vec<_>>(), ["method", "recovery"]);
+}
