@@ -258,8 +258,8 @@ fn inherited_encryption(inputs: &Inputs) -> Body {
 /// `names` should be variables that `inputs` set. Any other has its default, or null without one.
 ///
 /// # Errors
-/// [`ConfigError`] if a file is invalid, or a value that the module's own `encryption` block needs.
-/// Any other invalid value is left out.
+/// [`ConfigError`] if a file is invalid, or a value that the module's own `encryption` block or the
+/// `TF_ENCRYPTION` of `inputs` needs. Any other invalid value is left out.
 pub fn values(
     directory: &Path,
     context: &Context,
@@ -270,7 +270,7 @@ pub fn values(
     let optional = inputs.values.iter().map(|(name, _)| name.clone());
     let context = context.fork().optional_values(optional);
     let (sources, body) = read(directory, &context)?;
-    let needed = encryption_variables(directory)?;
+    let needed = VariableRoles::read(directory, inputs)?.encryption;
     let all = variables(&sources, &body, directory, &[], inputs)?;
 
     let mut values = Map::new();

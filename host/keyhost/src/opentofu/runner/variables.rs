@@ -151,10 +151,17 @@ fn given_values(module: &Module<'_>) -> Result<Map<String, Value>> {
     // A fork shares the files that were already read, because a pipe can be read only once.
     let context = &config.context().fork();
 
+    // An invalid value is an error only if `tofu` needs it, as it may for `TF_ENCRYPTION`.
+    let encryption = module.launch.environment.inputs().encryption;
+
     let mut all = Map::new();
     let mut add = |inputs: &Inputs, names: BTreeSet<String>| -> Result<()> {
         if !names.is_empty() {
-            all.extend(values(&site.working, context, inputs, &names)?);
+            let inputs = Inputs {
+                encryption: encryption.clone(),
+                ..inputs.clone()
+            };
+            all.extend(values(&site.working, context, &inputs, &names)?);
         }
         Ok(())
     };
