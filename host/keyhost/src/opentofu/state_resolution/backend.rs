@@ -18,7 +18,7 @@
 //!
 //! A backend can also describe its location without secrets, and find its local states and backups.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -365,8 +365,7 @@ impl Backend {
     }
 
     /// The backend's type and the location of a workspace's state in it. This is not only for
-    /// messages: [`Backend::is_at`] compares the results, so it cannot tell apart two connection
-    /// strings that have the same description.
+    /// messages: [`Backend::is_at`] compares the results.
     pub(crate) fn describe(&self, workspace: &str, environment: &Environment) -> String {
         let get = |name: &str| self.text(name).unwrap_or_default();
         let or_variable = |name: &str, variable: &str, default: &'static str| {
@@ -503,7 +502,20 @@ impl Backend {
     /// Like [`Backend::covers`], but an omitted connection string is the one in `environment`.
     pub(crate) fn is_at(&self, other: &Self, environment: &Environment) -> bool {
         let describe = |backend: &Self| backend.describe(workspace::DEFAULT, environment);
-        self.covers(other) && describe(self) == describe(other)
+        self.covers(other)
+            && describe(self) == describe(other)
+            && (self.kind != "pg" || self.has_same_database(other, environment))
+    }
+
+    /// Compares the connection strings, whose descriptions omit parts such as `port=` and
+    /// `service=`. They may differ in their credentials, which can change after `tofu init`.
+    fn has_same_database(&self, other: &Self, environment: &Environment) -> bool {
+        let [own, other] = [self, other].map(|backend| {
+            let text = backend.text("conn_str").or(environment.text("PG_CONN_STR"));
+            text.unwrap_or_default()
+        });
+        let database = |text| database_parameters(text, environment);
+        own == other || database(own).is_some_and(|own| Some(own) == database(other))
     }
 
     /// This backend with the settings of `saved`, if they change anything. They replace the
@@ -611,6 +623,34 @@ fn without_credentials(address: &str) -> String {
     }
 }
 
+/// The parameters of a PostgreSQL connection string that select the database. `None` for a syntax
+/// that keyhost does not read, such as spaces around `=`.
+fn database_parameters(text: &str, environment: &Environment) -> Option<BTreeMap<String, String>> {
+    let assignments = match text.split_once("://") {
+        // `Url` refuses a user without a host, as in `postgres://user@/db?host=/socket`.
+        Some((_, rest)) => {
+            let (address, query) = rest.split_once('?').unwrap_or((rest, ""));
+            let address = address.rsplit('@').next()?;
+            let (host, name) = address.split_once('/').unwrap_or((address, ""));
+            [format!("host={host}"), format!("dbname={name}")]
+                .into_iter()
+                .chain(query.split_terminator('&').map(str::to_owned))
+                .collect()
+        }
+        None => shell_words::split(text).ok()?,
+    };
+
+    let default_port = environment.text("PGPORT").unwrap_or("5432");
+    let mut parameters = BTreeMap::from([("port".to_owned(), default_port.to_owned())]);
+    for assignment in &assignments {
+        let (name, value) = assignment.split_once('=')?;
+        if ["dbname", "host", "hostaddr", "port", "service"].contains(&name) && !value.is_empty() {
+            parameters.insert(name.to_owned(), value.to_owned());
+        }
+    }
+    Some(parameters)
+}
+
 fn required(kind: &str) -> impl Iterator<Item = &'static str> {
     BACKENDS
         .iter()
@@ -691,6 +731,42 @@ mod tests {
             let own = backend(own);
             let other = backend(other);
             assert_eq!(own.describe_among(&[&own, &other], &environment), expected);
+        }
+    }
+
+    #[test]
+    fn connection_strings_are_one_location_only_if_they_name_one_database() {
+        let pg = |settings| Backend::new("pg", settings, Path::new("/"));
+        for (current, saved, is_same) in [
+            ("host=db port=5433", "host=db port=5432", false),
+            ("host=db port=5433", "host=db", false),
+            ("host=db port = 5433", "host=db port = 5432", false),
+            ("service=a", "service=b", false),
+            ("hostaddr=10.0.0.1", "hostaddr=10.0.0.2", false),
+            ("postgres://db/a?port=5433", "postgres://db/a", false),
+            ("postgres:///a", "postgres:///b", false),
+            ("postgres://u@/a?host=/x", "postgres://u@/a?host=/y", false),
+            ("host=db port=5432", "host=db", true),
+            ("host=db port = 5433", "host=db port = 5433", true),
+            ("service=a password=1", "password=2 service=a", true),
+            ("user=u password=1", "user=u password=2", true),
+            (
+                "postgres://u:1@db/a?sslmode=require",
+                "dbname=a host=db",
+                true,
+            ),
+            (
+                "postgres://u:1@/a?host=/x",
+                "postgres://v:2@/a?host=/x",
+                true,
+            ),
+        ] {
+            let environment = [("PG_CONN_STR".into(), current.into())]
+                .into_iter()
+                .collect();
+            let other = pg(Settings::from_iter([("conn_str".to_owned(), json!(saved))]));
+            let is_at = pg(Settings::new()).is_at(&other, &environment);
+            assert_eq!(is_at, is_same, "{current} and {saved}");
         }
     }
 
