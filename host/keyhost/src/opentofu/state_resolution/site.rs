@@ -393,18 +393,19 @@ impl ModuleInputs<'_> {
 
     /// The inputs for evaluating the `backend` block. A later source overrides an earlier one:
     ///
-    /// 1. keyhost's `--var-file`, and then its `--var`.
-    /// 2. The `-var` and `-var-file` options of `tofu init`, in their order. As an exception, such
-    ///    a `-var-file` does not override keyhost's `--var`.
+    /// 1. The `-var` and `-var-file` options of `tofu init`, in their order.
+    /// 2. keyhost's `--var-file`, and then its `--var`.
     /// 3. The location's `var_files`.
+    ///
+    /// The `tofu` that confirms a saved backend gets its variables in the same order.
     pub(crate) fn backend_inputs(&self, declared: &Declaration) -> Inputs {
-        let mut inputs = self.inputs.clone();
+        let mut files = Vec::new();
         let mut values = Vec::new();
         // In `Inputs`, values override files. So a file wins by removing the earlier values.
         let mut add_file = |path: PathBuf, earlier: &mut Vec<(String, String)>| {
             let names = self.context.variables_in(&path).unwrap_or_default();
             earlier.retain(|(name, _)| !names.contains(name));
-            inputs.files.push(path);
+            files.push(path);
         };
 
         for option in self.init.options() {
@@ -418,11 +419,19 @@ impl ModuleInputs<'_> {
             }
         }
 
-        values.splice(..0, self.inputs.values.clone());
+        for path in &self.inputs.files {
+            add_file(path.clone(), &mut values);
+        }
+        values.extend(self.inputs.values.clone());
+
         for path in self.var_files(declared) {
             add_file(path, &mut values);
         }
-        Inputs { values, ..inputs }
+        Inputs {
+            files,
+            values,
+            ..self.inputs.clone()
+        }
     }
 
     pub(crate) fn var_files(&self, declared: &Declaration) -> Vec<PathBuf> {
