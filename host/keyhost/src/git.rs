@@ -115,7 +115,7 @@ pub(crate) fn is_reverting(file: &Path) -> bool {
 
 /// Whether `git ls-files` with `options` lists `path`. Returns `false` if Git fails.
 pub fn is_listed_by_git(path: &Path, options: &[&str]) -> bool {
-    let words = [&["ls-files"], options, &["--"]].concat();
+    let words = [&["--literal-pathspecs", "ls-files"], options, &["--"]].concat();
     let arguments: Vec<_> = words
         .iter()
         .map(OsStr::new)
