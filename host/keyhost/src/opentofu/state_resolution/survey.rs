@@ -145,10 +145,11 @@ impl Survey {
 
 /// Whether HCL has a line that starts a `module` block, or JSON has the string `"module"`.
 fn calls_module(text: &[u8]) -> bool {
-    let starts_block = |line: &[u8]| {
-        let rest = line.trim_ascii_start().strip_prefix(b"module ");
+    let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text);
+    let starts_block = |line: &[u8]| match line.trim_ascii_start().strip_prefix(b"module") {
         // `module = …` is an attribute.
-        rest.is_some_and(|rest| !rest.trim_ascii_start().starts_with(b"="))
+        Some(rest @ [b' ' | b'\t' | b'"', ..]) => !rest.trim_ascii_start().starts_with(b"="),
+        _ => false,
     };
     let is_json = text.trim_ascii_start().starts_with(b"{");
 
@@ -226,13 +227,28 @@ fn name_in(label: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
-    use super::DataSources;
+    use super::{DataSources, calls_module};
 
     fn names(text: &str) -> Vec<String> {
         DataSources::in_text(text.as_bytes())
             .0
             .into_iter()
             .collect()
+    }
+
+    #[test]
+    fn a_module_block_is_found_without_formatting() {
+        for (text, expected) in [
+            ("module x {", true),
+            ("module\"x\" {", true),
+            ("\tmodule\t\"x\" {", true),
+            ("\u{feff}module \"x\" {", true),
+            ("module\t= 1", false),
+            ("modules {", false),
+            ("module.x.y", false),
+        ] {
+            assert_eq!(calls_module(text.as_bytes()), expected, "{text}");
+        }
     }
 
     #[test]
