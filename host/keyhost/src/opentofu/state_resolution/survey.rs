@@ -165,8 +165,8 @@ impl DataSources {
     pub(crate) fn in_text(text: &[u8]) -> Self {
         let mut names = BTreeSet::new();
         let mut previous_match = 0;
-        // Where the current line's text starts. Indentation is skipped, except in the first line.
-        let mut line_start = 0;
+        // Where the current line's text starts, after its indentation.
+        let mut line_start = text.len() - text.trim_ascii_start().len();
         for start in memmem::find_iter(text, DATA_SOURCE_TYPE) {
             // Search back only to the previous match, so that a long line is scanned only once.
             let between = &text[previous_match..start];
@@ -269,6 +269,7 @@ mod tests {
             "/* use terraform_remote_state here",
             "/* see terraform_remote_state. Then",
             "# data.terraform_remote_state.a",
+            "  # data.terraform_remote_state.a",
             "a = 1\n  // data.terraform_remote_state.a data.terraform_remote_state.b",
             "terraform_remote_state",
             "terraform_remote_state\" ",
