@@ -135,12 +135,13 @@ impl NewMember {
         member
     }
 
-    /// Like [`Self::of_key`], but a name that comes from the comment may be shared only with
-    /// `siblings`. This is for a key from the command line, where `--name` can resolve a clash.
+    /// Like [`Self::of_key`], but a name that comes from the comment, or from a common file name
+    /// such as `key.txt`, may be shared only with `siblings`. This is for a key from the command
+    /// line, where `--name` can resolve a clash.
     fn of_argument(key: Key, default: &str, siblings: &Arc<BTreeSet<String>>) -> Self {
         let comment = key.description().comment.as_deref().and_then(sanitize);
         let mut member = Self::of_key(key, default);
-        if comment.is_some() {
+        if comment.is_some() || sanitize(default).is_some_and(|name| is_common_name(&name)) {
             member.namesakes = Namesakes::Siblings(Arc::clone(siblings));
         }
         member
@@ -222,7 +223,8 @@ pub(super) fn refuse_shared_names(contents: &Contents, new: &[NewMember]) -> Res
 
 /// Whether a file name says only what the file is, so that unrelated people may both use it.
 fn is_common_name(name: &str) -> bool {
-    let common = "age ed25519 id identity key my pub pubkey public publickey recipient rsa ssh";
+    let common = "age ed25519 id identity key keys my pub pubkey public publickey recipient \
+                  recipients rsa ssh";
     name.split(['-', '_', '.']).all(|word| {
         common
             .split(' ')
