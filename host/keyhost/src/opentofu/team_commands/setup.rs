@@ -13,14 +13,15 @@ use std::path::{Path, PathBuf};
 use keyhost_config::Config;
 use keyhost_config::encryption_editor::EncryptionEditor;
 use keyhost_config::inputs::Inputs;
+use keyhost_config::lookup::relative;
 use keyhost_config::reference::Address;
 use keyhost_config::source::Source;
-use keyhost_config::states::States;
+use keyhost_config::states::{Declaration, States};
 use keyhost_config::syntax::Syntax;
 use keyhost_config::target::{NamedMethod, TargetName};
 use keyhost_config::template::quote;
 use keyhost_native::Settings;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Explain, message};
 use serde_json::Value;
 
 use super::new_member::NewMember;
@@ -32,7 +33,8 @@ use crate::opentofu::defaults::CONFIG;
 use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::survey::Survey;
-use crate::opentofu::state_resolution::tree::Listing;
+use crate::opentofu::state_resolution::tree::{Listing, Tree};
+use crate::paths::{canonical, directory_of};
 
 /// The attributes that select the user's credentials, not the key.
 const IDENTITY_ATTRIBUTES: [&str; 2] = ["identity", "identity_file"];
@@ -67,17 +69,16 @@ impl Setup {
 
         // The key can vary in three places: the method's choice of a provider, the recovery keys,
         // and the providers' attributes, which `initial_members` checks.
-        let var_files = declared_var_files(config, text)?;
         if let Some(old) = old
             && provider.is_some()
             && config.has_varying_keys(&old.address)
         {
             return Err(several_keys(&format!("keys of {}", old.address)));
         }
-        if !is_fixed(config, config.recovery_variables(), &var_files) {
+        if !is_fixed(config, config.recovery_variables(), text)? {
             return Err(several_keys("the `recovery` block"));
         }
-        let members = provider.map(|address| initial_members(providers, address, &var_files));
+        let members = provider.map(|address| initial_members(providers, address, text));
 
         let mut editor = EncryptionEditor::new(text);
         let method = add_blocks(&mut editor, providers, old, file)?;
@@ -189,10 +190,10 @@ pub fn consequences(path: &Path) -> Vec<&'static str> {
 fn initial_members(
     providers: &KeyProviders<'_>,
     address: &Address,
-    var_files: &[PathBuf],
+    text: &str,
 ) -> Result<Vec<NewMember>> {
     for block in providers.config.providers_behind(address) {
-        refuse_varying(providers, &block, var_files)?;
+        refuse_varying(providers, &block, text)?;
     }
 
     if !providers.blocks.is_age(address) {
@@ -237,27 +238,8 @@ pub(super) fn recipients(providers: &KeyProviders<'_>, address: &Address) -> Res
     })
 }
 
-/// The variables files that the `states` block in `text` gives to particular backend locations.
-fn declared_var_files(config: &Config, text: &str) -> Result<Vec<PathBuf>> {
-    let source = Source::new(
-        CONFIG.to_owned(),
-        text.trim_start_matches('\u{feff}').to_owned(),
-    );
-
-    let mut files = Vec::new();
-    for module in States::parse(source, Syntax::Hcl, config.directory())?.modules {
-        let directory = config.directory().join(&module.directory);
-        files.extend(module.var_files.iter().map(|file| directory.join(file)));
-    }
-    Ok(files)
-}
-
 /// Refuses a key provider block whose key may vary.
-fn refuse_varying(
-    providers: &KeyProviders<'_>,
-    address: &Address,
-    var_files: &[PathBuf],
-) -> Result<()> {
+fn refuse_varying(providers: &KeyProviders<'_>, address: &Address, text: &str) -> Result<()> {
     let config = providers.config;
     let descriptor = providers.blocks.descriptor(address)?;
     let is_secret = |name: &str| {
@@ -267,66 +249,131 @@ fn refuse_varying(
             .any(|attribute| attribute.name == name && attribute.kind.is_hidden())
     };
 
-    let may_differ = |name: &str| {
-        if !is_secret(name) {
-            return true;
+    for name in config.varying_attributes(address) {
+        if IDENTITY_ATTRIBUTES.contains(&name) {
+            continue;
         }
 
         // Unless the provider derives its key from the secret, that is only a credential, such as a
         // KMS token. And a passphrase has to come from a variable, so that alone is no evidence.
-        providers.blocks.derives_keys(address)
-            && !is_fixed(config, config.attribute_variables(address, name), var_files)
-    };
-
-    let varying = config
-        .varying_attributes(address)
-        .into_iter()
-        .find(|name| may_differ(name) && !IDENTITY_ATTRIBUTES.contains(name));
-    match varying {
-        None => Ok(()),
-        Some(name) => Err(several_keys(&format!("{name} of {address}"))),
+        let may_differ = !is_secret(name)
+            || providers.blocks.derives_keys(address)
+                && !is_fixed(config, config.attribute_variables(address, name), text)?;
+        if may_differ {
+            return Err(several_keys(&format!("{name} of {address}")));
+        }
     }
+    Ok(())
 }
 
 /// Whether keyhost gives every state the same value for an expression that depends on `variables`.
 /// `None` means that it may also depend on the workspace, or on a variable that it does not name.
 ///
 /// Only `var_files` count, because `--var` and the environment apply to all states of a command.
-fn is_fixed(config: &Config, variables: Option<BTreeSet<String>>, var_files: &[PathBuf]) -> bool {
+fn is_fixed(config: &Config, variables: Option<BTreeSet<String>>, text: &str) -> Result<bool> {
     let Some(variables) = variables else {
-        return false;
+        return Ok(false);
     };
-    !variables
-        .iter()
-        .any(|variable| is_overridden(config, variable, var_files))
+
+    for variable in &variables {
+        // Git often ignores a file with a passphrase, so a missing one may well have another value.
+        let is_overridden = is_overridden(config, variable, text).map_err(|error| {
+            refused(message!(
+                "cannot check whether var.{variable} is the same for all states",
+                cause = error.explain().without_help(),
+                help = "restore or correct the `var_files` that the `states` block declares"
+            ))
+        })?;
+        if is_overridden {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
-/// Whether one of the files gives a variable another value than it has in `config`. A file that
-/// cannot be read gives it no value.
-fn is_overridden(config: &Config, variable: &str, var_files: &[PathBuf]) -> bool {
+/// Whether one of the declared `var_files` gives a variable another value than it has in `config`.
+fn is_overridden(config: &Config, variable: &str, text: &str) -> Result<bool> {
     // A variable with a `command` or `file` ignores these files.
     if config.variable_source(variable).is_some() {
-        return false;
+        return Ok(false);
     }
 
     let value = |config: &Config| config.read_variables().ok()?.remove(variable);
-    // A configuration that declares only this variable has no other source for it than the file.
-    let value_in = |file: &PathBuf| {
+    for file in declared_var_files(config, text)? {
+        let names = config.context().variables_in(&file)?;
+        if !names.iter().any(|name| name == variable) {
+            continue;
+        }
+
+        // A configuration that declares only this variable has no other source for it than the file.
         let source = Source::new(
             CONFIG.to_owned(),
             format!("variable {} {{}}", quote(variable)),
         );
         let inputs = Inputs {
-            files: vec![file.clone()],
+            files: vec![file],
             ..Inputs::default()
         };
-        value(&Config::parse(source, Syntax::Hcl, config.directory(), &inputs).ok()?)
+        let other = Config::parse(source, Syntax::Hcl, config.directory(), &inputs)?;
+        if value(&other).is_none_or(|other| Some(other) != value(config)) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// The `var_files` of the states that `config` encrypts, whose source is `text`.
+fn declared_var_files(config: &Config, text: &str) -> Result<BTreeSet<PathBuf>> {
+    let source = Source::new(
+        CONFIG.to_owned(),
+        text.trim_start_matches('\u{feff}').to_owned(),
+    );
+    let states = States::parse(source, Syntax::Hcl, config.directory())?;
+    let top = canonical(config.directory());
+
+    let mut files = BTreeSet::new();
+    let mut add = |module: &Path, locations: Vec<Declaration>| {
+        let names = locations.iter().flat_map(|location| &location.var_files);
+        files.extend(names.map(|name| relative(&module.join(name))));
     };
 
-    var_files
-        .iter()
-        .filter_map(value_in)
-        .any(|other| Some(other) != value(config))
+    // A module that a block names counts even if this checkout lacks it.
+    for block in &states.modules {
+        if !block.is_pattern() && !block.var_files.is_empty() {
+            let module = top.join(&block.directory);
+            add(&module, states.locations(&block.directory, &module)?);
+        }
+    }
+
+    // Other modules get their files through a pattern, or from another `keyhost.hcl`. A file with
+    // another name must come from `--config`, and is then the only one that applies.
+    let finds_other_configs = config.file().is_some_and(|path| path.ends_with(CONFIG));
+    let lookup = Lookup::new(Environment::current(), config.file(), finds_other_configs);
+    for module in modules_below(&top) {
+        let nearest = lookup.state_config(&module, None).ok().flatten();
+        let has_own_key = nearest.is_some_and(|path| directory_of(&path) != top);
+        if !has_own_key {
+            add(&module, lookup.declared(&module)?.locations);
+        }
+    }
+    Ok(files)
+}
+
+/// The modules and Terragrunt units in and below `top`, without downloads and other repositories.
+/// Unlike the search for states, this includes excluded modules, whose states get the new key too.
+fn modules_below(top: &Path) -> Vec<PathBuf> {
+    let tree = Tree::read(top);
+    let hidden = tree.read_hidden();
+    let listings = || tree.listings.iter().chain(&hidden.listings);
+
+    let foreign: Vec<_> = listings()
+        .filter(|listing| listing.path != top && (listing.is_download() || listing.is_repository))
+        .collect();
+    listings()
+        .filter(|listing| listing.is_module() || listing.is_unit())
+        .map(|listing| listing.path.clone())
+        .filter(|path| !foreign.iter().any(|other| path.starts_with(&other.path)))
+        .collect()
 }
 
 fn several_keys(subject: &str) -> crate::Error {
