@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use keyhost_config::encryption_editor::EncryptionEditor;
 use keyhost_config::target::TargetName;
+use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text::sanitize;
 
 use super::TeamKey;
@@ -23,7 +24,7 @@ pub struct Cleanup {
     pub deleted: Vec<String>,
     /// The `recipients_file` paths of the deleted blocks.
     pub recipients_files: Vec<String>,
-    /// The names of the members that a deleted block did not list as recipients. They need review:
+    /// The names of the members that an obsolete block did not list as recipients. They need review:
     /// someone may have removed a recipient from that block while the conversion to a team key made
     /// that recipient a member.
     pub other_members: Vec<String>,
@@ -56,30 +57,21 @@ impl TeamKey<'_> {
         } = fallbacks::obsolete(self.providers)?;
         let file = KeyFile::read(self.path())?;
         // The configuration may select other key files, which need their members' blocks too.
-        let others = LazyCell::new(|| {
-            self.other_files()
-                .map(|(_, contents)| contents)
-                .collect::<Vec<_>>()
-        });
+        let others = LazyCell::new(|| self.search_other_files());
 
         let mut recipients_files = Vec::new();
         let mut other_members = BTreeSet::new();
         for address in &providers {
             let is_member = others
+                .files
                 .iter()
+                .map(|(_, contents)| contents)
                 .chain([&file.contents])
                 .flat_map(|contents| contents.providers())
                 .any(|member| member.address == *address);
             if is_member {
                 continue;
             }
-
-            let attributes = self.providers.blocks.plain_attributes(address)?;
-            let path = attributes
-                .get("recipients_file")
-                .and_then(|value| value.as_str());
-            recipients_files.extend(path.map(sanitize));
-            deleted.push(address.to_string());
 
             // An error is ignored, because the recipients file may have been deleted already.
             if let Ok(keys) = recipients(self.providers, address) {
@@ -89,6 +81,21 @@ impl TeamKey<'_> {
                     }
                 }
             }
+
+            if !others.is_complete {
+                self.providers.user.warn_once(&message!(
+                    "kept {address}, because a key file that could not be read may list it",
+                    help = "if none does, delete that block"
+                ));
+                continue;
+            }
+
+            let attributes = self.providers.blocks.plain_attributes(address)?;
+            let path = attributes
+                .get("recipients_file")
+                .and_then(|value| value.as_str());
+            recipients_files.extend(path.map(sanitize));
+            deleted.push(address.to_string());
         }
 
         for address in &deleted {

@@ -22,6 +22,13 @@ use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::paths::{canonical, identity, shown};
 
+/// The result of [`TeamKey::search_other_files`].
+pub(super) struct OtherFiles {
+    pub(super) files: Vec<(PathBuf, Contents)>,
+    /// False if a directory or a key file could not be read, as after a merge conflict.
+    pub(super) is_complete: bool,
+}
+
 impl TeamKey<'_> {
     /// Finds the repository's other configurations that encrypt states with this key file, given the
     /// same inputs, so that changes are checked against them too. `own` is this key's configuration.
@@ -137,13 +144,21 @@ impl TeamKey<'_> {
 
     /// The unauthenticated contents of the repository's other key files.
     pub(super) fn other_files(&self) -> impl Iterator<Item = (PathBuf, Contents)> {
+        self.search_other_files().files.into_iter()
+    }
+
+    /// Like [`Self::other_files`], but also says whether there may be more. Both warn about that.
+    pub(super) fn search_other_files(&self) -> OtherFiles {
         let own = canonical(self.path());
         let directory = canonical(self.providers.config.directory());
-        read_all(&top_of(&directory), &HashSet::new(), |warning| {
-            self.providers.user.warn_once(&warning)
-        })
-        .into_iter()
-        .filter(move |(path, _)| *path != own)
+
+        let mut is_complete = true;
+        let mut files = read_all(&top_of(&directory), &HashSet::new(), |warning| {
+            is_complete = false;
+            self.providers.user.warn_once(&warning);
+        });
+        files.retain(|(path, _)| *path != own);
+        OtherFiles { files, is_complete }
     }
 
     /// One line for each key in another key file that has the fingerprint or the name of a holder

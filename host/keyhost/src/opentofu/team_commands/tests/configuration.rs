@@ -5,6 +5,7 @@ use std::fs;
 use tempfile::TempDir;
 
 use super::{BOB, SAFE, with_providers};
+use crate::keys::team::file::HEADER;
 use crate::opentofu::team_commands::{Cleanup, NewMember, Setup, TeamKey, is_convertible};
 
 const STATIC: &str = r#"key_provider "static" "old" { key = "00112233445566778899aabbccddeeff" }"#;
@@ -119,6 +120,10 @@ fn a_team_conversion_refuses_variables_in_recipients_but_not_in_credentials() {
 /// Removes the fallback of a converted configuration, whose old key is `key_provider.KIND.old`.
 /// The members are `ci`, Bob, Safe, and the providers in `members`.
 fn clean_up(kind: &str, blocks: &str, members: &[&str]) -> Cleanup {
+    clean_up_in(&directory(), kind, blocks, members)
+}
+
+fn clean_up_in(directory: &TempDir, kind: &str, blocks: &str, members: &[&str]) -> Cleanup {
     let config = format!(
         r#"encryption {{
           key_provider "team" "main" {{ identity_file = "absent" }}
@@ -132,8 +137,7 @@ fn clean_up(kind: &str, blocks: &str, members: &[&str]) -> Cleanup {
           }}
         }}"#
     );
-    let directory = directory();
-    let cleanup = with_providers(&directory, &config, |providers| {
+    let cleanup = with_providers(directory, &config, |providers| {
         let key = TeamKey::find(providers, None).expect("a team key");
         let addresses = ["key_provider.static.ci"].iter().chain(members);
         let members = addresses.map(|it| NewMember::provider(it.parse().expect("address")));
@@ -177,4 +181,16 @@ fn removing_a_fallback_keeps_a_provider_that_may_still_be_needed() {
         let cleanup = clean_up(kind, blocks, members);
         assert_eq!(cleanup.deleted, ["method.aes_gcm.old"], "{blocks}");
     }
+}
+
+#[test]
+fn removing_a_fallback_keeps_a_provider_that_an_unreadable_key_file_may_list() {
+    let directory = directory();
+    let conflict = format!("<<<<<<< HEAD\n{HEADER}\n");
+    fs::write(directory.path().join("prod.team"), conflict).expect("write");
+
+    let cleanup = clean_up_in(&directory, "age", AGE, &[]);
+    assert_eq!(cleanup.deleted, ["method.aes_gcm.old"]);
+    assert!(cleanup.recipients_files.is_empty());
+    assert_eq!(cleanup.other_members, ["safe"]);
 }
