@@ -186,7 +186,9 @@ impl Access {
         // `other.found` is empty, because only `search` fills it.
         self.teams.extend(other.teams);
         self.lists.extend(other.lists);
-        self.shared.extend(other.shared);
+        for (config, blocks) in other.shared {
+            self.add_shared(config, blocks);
+        }
         self.limits.extend(other.limits);
         self.gaps.extend(other.gaps);
     }
@@ -386,6 +388,12 @@ impl Access {
             shared.extend(others.iter().map(ToString::to_string));
         }
 
-        self.shared.insert(session.identity().to_owned(), shared);
+        self.add_shared(session.identity().to_owned(), shared);
+    }
+
+    /// Keeps the blocks that are already known for `config`, because a variable or the workspace
+    /// may select other ones for each of its states.
+    fn add_shared(&mut self, config: PathBuf, blocks: BTreeSet<String>) {
+        self.shared.entry(config).or_default().extend(blocks);
     }
 }
