@@ -41,8 +41,8 @@ pub struct MemberVersion {
     pub current: Option<String>,
     /// Why the two were not compared. `None` if they were, or if the KMS keeps all its versions.
     pub unchecked: Option<String>,
-    /// Whether the block names another version, or is opaque and has changed. The advice is then
-    /// `team add`, because `team rotate` would refuse the block.
+    /// Whether the block names another version, key or address, or is opaque and has changed. The
+    /// advice is then `team add`, because `team rotate` would refuse the block.
     #[doc(hidden)]
     #[serde(skip)]
     pub has_changed_block: bool,
@@ -158,7 +158,7 @@ fn member_version(
             .err()
             .map(|reason| sanitize(&reason.to_string())),
         has_changed_block: edited_version.is_some()
-            || matches!(current, Err(Unchecked::OpaqueChanged)),
+            || matches!(current, Err(Unchecked::Changed | Unchecked::OpaqueChanged)),
         current: current.ok().flatten(),
     })
 }
