@@ -5,6 +5,8 @@
 //! entries and values is limited and long strings are truncated, but the caller must still sanitize
 //! them before display.
 
+use std::collections::BTreeMap;
+
 use keyhost_policy::limits::Limits;
 use keyhost_secrets::shown_text::cut;
 use serde_json::{Map, Value};
@@ -86,7 +88,7 @@ impl Inspection {
     }
 
     /// Like [`Inspection::of`], but if keyhost's `external` entry holds age recipients, it is
-    /// omitted. If no other entry remains, the entries inside it are shown instead.
+    /// replaced by the entries inside it.
     pub fn with_recipients(contents: &Contents) -> Result<Self, EnvelopeError> {
         Self::read(contents, CommonEntry::OpenedForRecipients)
     }
@@ -151,29 +153,32 @@ fn without_copies<'a>(
     stored: &'a StoredMetadata,
     unwrapped: Option<&'a (StoredMetadata, Wrapping)>,
     common: CommonEntry,
-) -> Vec<(&'a String, &'a String)> {
-    // Copies that disagree are a sign of tampering, so nothing is hidden.
-    if unwrapped.is_some_and(|(_, wrapping)| wrapping.is_altered) {
+) -> BTreeMap<&'a String, &'a String> {
+    // Nothing is hidden if the contents of the wrappers are unknown, or if the copies disagree,
+    // which is a sign of tampering.
+    let Some((flattened, _)) = unwrapped.filter(|(_, wrapping)| !wrapping.is_altered) else {
         return stored.iter().collect();
-    }
+    };
 
-    let flattened = unwrapped.map(|(flattened, _)| flattened);
-    let opens_common = common == CommonEntry::OpenedForRecipients
-        && flattened.is_some_and(|metadata| Readers::of(metadata) != Readers::default());
+    let opens_common =
+        common == CommonEntry::OpenedForRecipients && Readers::of(flattened) != Readers::default();
     let hides_common = opens_common || stored.keys().any(|key| is_method_key(key));
 
     let has_name_of_copy = |key: &str| is_method_key(key) || (key == COMMON_KEY && hides_common);
     // Another program can write an entry under such a name. `unwrap` keeps that entry, whereas it
     // removes keyhost's own.
-    let is_foreign = |key: &str| flattened.is_some_and(|metadata| metadata.contains_key(key));
+    let is_foreign = |key: &str| flattened.contains_key(key);
 
-    let entries: Vec<_> = stored
+    let mut entries: BTreeMap<_, _> = stored
         .iter()
         .filter(|(key, _)| !has_name_of_copy(key) || is_foreign(key))
         .collect();
-    // A file that `tofu` wrote under `keyhost exec` has only wrappers, so show their contents.
-    if entries.is_empty() {
-        return flattened.unwrap_or(stored).iter().collect();
+    // If `tofu` wrote the file under `keyhost exec`, the providers' entries are only inside the
+    // wrappers that are now hidden.
+    if entries.len() < stored.len() {
+        for (key, text) in flattened {
+            entries.entry(key).or_insert(text);
+        }
     }
     entries
 }
@@ -302,6 +307,31 @@ mod tests {
         assert_eq!(
             values["\u{1b}[2J"],
             json!(["\u{202e}evil", {"deep\r": "\u{0}"}])
+        );
+    }
+
+    #[test]
+    fn wrapped_metadata_is_shown_beside_an_unrelated_entry() {
+        let wrapper = json!({"external_data": {
+            "format_version": 1,
+            "metadata": {"key_provider.pbkdf2.inner": "{}"},
+        }});
+        let wrapper = STANDARD.encode(wrapper.to_string());
+        let inspection = inspect(&json!({
+            "meta": {
+                "key_provider.external.keyhost": wrapper,
+                "key_provider.external.keyhost_m": wrapper,
+                "key_provider.pbkdf2.other": STANDARD.encode("{}"),
+            },
+            "encrypted_data": "AAAA",
+            "encryption_version": "v0",
+        }));
+
+        let facts = inspection.envelope.expect("envelope");
+        let keys: Vec<_> = facts.metadata.iter().map(|entry| &entry.key).collect();
+        assert_eq!(
+            keys,
+            ["key_provider.pbkdf2.inner", "key_provider.pbkdf2.other"]
         );
     }
 
