@@ -346,9 +346,16 @@ impl<'a> KeyProviders<'a> {
         address: &Address,
         generate: impl FnOnce(&Address) -> Result<T> + Send,
     ) -> Result<T> {
-        // The agent confirms its own secrets before it returns a new key.
         if self.is_remote() {
-            return generate(address);
+            let key = generate(address)?;
+            // The agent confirms its own secrets before it returns a new key. But it declines an
+            // encrypt-only key, which then comes from the secrets that this process has read.
+            if self.keys.was_generated_here(address) {
+                let chain = self.chain(address)?;
+                passphrase::refuse_references(self.config, &chain)?;
+                confirm_chain(self, address, &chain)?;
+            }
+            return Ok(key);
         }
 
         let chain = self.chain(address)?;
@@ -479,6 +486,7 @@ impl<'a> KeyProviders<'a> {
             // The agent runs this function too, and declines unless its key was verified.
             return Ok((output, Recovery::Verified));
         }
+        self.keys.mark_generated_here(address);
 
         let chain = self.chain(address)?;
         let new = chain.evaluate(WantedKey::New, Strength::Required, |node, inputs, graph| {

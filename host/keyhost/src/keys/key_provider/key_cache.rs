@@ -3,7 +3,7 @@
 //! One command may need a key many times, and each time could cost a slow derivation, a KMS request
 //! or a prompt. A [`Cache`] computes each value once while other threads wait, and keeps no errors.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use keyhost_config::reference::Address;
@@ -36,6 +36,8 @@ pub(crate) struct KeyCache {
     /// had another value when it was read again, as a fresh token does, but both values gave the
     /// same key. [`confirm`](super::checks::confirm) runs that test once for each pair.
     pub(super) proven_credentials: Cache<(Address, String), ()>,
+    /// The providers for which this process, and not the agent, has generated a key.
+    generated_here: Mutex<BTreeSet<Address>>,
     /// For each provider whose new keys this user cannot decrypt, the reason.
     encrypt_only: Mutex<BTreeMap<Address, String>>,
 }
@@ -83,6 +85,14 @@ impl KeyCache {
         // The cache keeps no errors, so a computation that fails makes this a plain lookup.
         let cached = self.session_keys.get_or_try_insert(address, || Err(()));
         Some(cached.ok()?.metadata)
+    }
+
+    pub(super) fn mark_generated_here(&self, address: &Address) {
+        lock(&self.generated_here).insert(address.clone());
+    }
+
+    pub(super) fn was_generated_here(&self, address: &Address) -> bool {
+        lock(&self.generated_here).contains(address)
     }
 
     pub(super) fn mark_encrypt_only(&self, address: &Address, cause: &Error) {
