@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::{BOB, Checkout, KMS, TEAM, address};
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::keys::readers::RECOVERY_KEY;
+use crate::keys::readers::{RECOVERY_KEY, Readers};
 use crate::opentofu::team_commands::NewMember;
 use crate::{Error, TeamError};
 
@@ -37,6 +37,23 @@ fn a_copy_of_the_data_key_needs_a_public_key_member_or_a_recovery_key() {
         let has_copy = new_metadata(&checkout)[RECOVERY_KEY].contains("encrypted_key");
         assert_eq!(has_copy, expected, "{member}, {has_recovery_key}");
     }
+}
+
+#[test]
+fn the_limit_on_age_entries_does_not_hide_the_recovery_entry() {
+    let checkout = Checkout::new(&["alice"]);
+    let keys = [NewMember::key(BOB).expect("key")];
+    checkout.run(|_, key| key.add_recovery(&keys).expect("added"));
+    let mut metadata = new_metadata(&checkout);
+    let entry = metadata[RECOVERY_KEY].clone();
+    metadata.extend((0..17).map(|number| (format!("key_provider.age.k{number}"), entry.clone())));
+
+    let readers = Readers::of(&metadata);
+    let count = |wanted| readers.roles().filter(|(role, _)| *role == wanted).count();
+    assert_eq!(readers.recovery.len(), 1);
+    assert_eq!(count("member"), 1);
+    // Each copy of the entry has two keys.
+    assert_eq!(count("recipient"), 16 * 2);
 }
 
 #[test]
