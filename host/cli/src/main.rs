@@ -77,12 +77,7 @@ fn as_program(arguments: Vec<std::ffi::OsString>) -> anyhow::Result<()> {
         .map_err(|error| cli::help::complete(error, &arguments));
     match parsed {
         Ok(cli) => commands::run(cli),
-        Err(error) if quotes_key(&error) => Err(error::UsageError::new(message!(
-            "{}; it looks like a key or token, so it is not shown",
-            error.kind(),
-            help = "pass the path of a file instead, or see --help"
-        ))
-        .into()),
+        Err(error) if quotes_key(&error) => Err(without_key(&error)),
         Err(error) if error.use_stderr() => error.exit(),
         Err(help) => files::print_with(&|_| help.print()),
     }
@@ -93,6 +88,16 @@ fn quotes_key(error: &clap::Error) -> bool {
         ContextValue::String(text) => shown_text::is_key_material(text),
         _ => false,
     })
+}
+
+/// The replacement for an error that [quotes a key](quotes_key).
+fn without_key(error: &clap::Error) -> anyhow::Error {
+    let message = message!(
+        "{}; it looks like a key or token, so it is not shown",
+        error.kind(),
+        help = "pass the path of a file instead, or see --help"
+    );
+    error::UsageError::new(message).into()
 }
 
 /// Runs as a credentials helper.
@@ -106,6 +111,7 @@ fn as_helper(arguments: Result<Vec<std::ffi::OsString>, error::UsageError>) -> a
 
     let usage_error = match arguments.map(cli::Cli::try_parse_from) {
         Ok(Ok(cli)) => return commands::run(cli),
+        Ok(Err(error)) if quotes_key(&error) => without_key(&error),
         Ok(Err(error)) => {
             let text = error.to_string().trim().replace('\n', " ");
             let text = text.strip_prefix("error: ").unwrap_or(&text);
