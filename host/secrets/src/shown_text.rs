@@ -93,13 +93,19 @@ impl Redactions {
         }
     }
 
-    /// The first kibibyte of each secret that is long enough to mask. [`Self::sanitize`] also masks
-    /// some later lines of a longer secret, which this omits.
+    /// The first 8 KiB of each secret that is long enough to mask. [`Self::sanitize`] uses no more,
+    /// so a `Redactions` that remembers these masks the same text.
     #[doc(hidden)]
     pub fn masked(&self) -> impl Iterator<Item = &[u8]> {
         self.secrets
             .iter()
-            .map(|secret| &secret.expose()[..secret.len().min(MAXIMUM_PATTERN_LENGTH)])
+            .map(|secret| &secret.expose()[..secret.len().min(MAXIMUM_SHOWN)])
+    }
+
+    /// The part of each secret that is matched as a whole.
+    fn beginnings(&self) -> impl Iterator<Item = &[u8]> {
+        self.masked()
+            .map(|secret| &secret[..secret.len().min(MAXIMUM_PATTERN_LENGTH)])
     }
 
     /// Whether `body` contains one of the secrets, or 16 consecutive letters and digits of one:
@@ -124,7 +130,7 @@ impl Redactions {
             secret.len() <= redacted.len()
                 && search::contains_regrouped(redacted.as_bytes(), secret)
         };
-        if self.is_escaped_in(&redacted) || self.masked().any(is_regrouped) {
+        if self.is_escaped_in(&redacted) || self.beginnings().any(is_regrouped) {
             return MARKER.to_owned();
         }
 
@@ -144,14 +150,14 @@ impl Redactions {
         }
 
         let plain = unescaped(text.as_bytes());
-        self.masked()
+        self.beginnings()
             .any(|secret| memmem::find(&plain, &unescaped(secret)).is_some())
     }
 
     /// The byte ranges of secrets in `text`, sorted.
     fn secret_ranges(&self, text: &str) -> Vec<(usize, usize)> {
         let mut ranges = Vec::new();
-        for encoded in self.secrets.iter().flat_map(patterns) {
+        for encoded in self.masked().flat_map(patterns) {
             for start in memmem::find_iter(text.as_bytes(), &*encoded) {
                 let end = match encoded.len() {
                     ..MAXIMUM_PATTERN_LENGTH => start + encoded.len(),
@@ -239,8 +245,7 @@ pub fn cut(text: &str) -> String {
 }
 
 /// The beginning of each encoding of a secret, up to [`MAXIMUM_PATTERN_LENGTH`].
-fn patterns(secret: &Secret) -> Vec<Zeroizing<Vec<u8>>> {
-    let bytes = &secret.expose()[..secret.len().min(MAXIMUM_SHOWN)];
+fn patterns(bytes: &[u8]) -> Vec<Zeroizing<Vec<u8>>> {
     let mut patterns = search::encodings(&bytes[..bytes.len().min(MAXIMUM_PATTERN_LENGTH)]);
 
     // Printing splits a secret of several lines, such as a PEM key, or drops its final newline.
@@ -424,6 +429,37 @@ mod tests {
         let redactions = redactions(&["{\n  first-line\r\nsecond-line\n"]);
         assert_eq!(redactions.sanitize("{ first-line"), "{ [redacted]");
         assert_eq!(redactions.sanitize("second-line"), "[redacted]");
+    }
+
+    #[test]
+    fn the_masked_part_of_a_secret_redacts_the_same_lines() {
+        let lines: Vec<_> = (0..52).map(|number| format!("{number:064}")).collect();
+        let original = redactions(&[&lines.join("\n")]);
+        let mut restored = Redactions::default();
+        for part in original.masked() {
+            restored.remember(&Secret::from(part));
+        }
+
+        for line in &lines {
+            assert_eq!(original.sanitize(line), "[redacted]");
+            assert_eq!(restored.sanitize(line), "[redacted]");
+        }
+    }
+
+    #[test]
+    fn the_masked_part_of_a_secret_is_bounded() {
+        let redactions = redactions(&[&"a line\n".repeat(100_000)]);
+        assert!(redactions.masked().all(|part| part.len() <= 8 << 10));
+    }
+
+    #[test]
+    fn the_beginning_of_a_long_secret_is_redacted_in_other_forms() {
+        let secret = "one two three ".repeat(300);
+        let redactions = redactions(&[&secret]);
+        for separator in ["-", "%20"] {
+            let text = secret[..2_000].replace(' ', separator);
+            assert_eq!(redactions.sanitize(&text), "[redacted]");
+        }
     }
 
     #[test]
