@@ -39,8 +39,8 @@ pub(crate) const MAXIMUM_BODY: usize = 1 << 20;
 /// The maximum number of requests in one call.
 const MAXIMUM_REQUESTS: u32 = 32;
 
-/// How many credentials are kept for redaction. That is enough for one in each request, and further
-/// ones are not redacted.
+/// How many credentials are kept for redaction. That is enough for one in each request. A request
+/// with a further one is refused, so every credential that has been sent is known.
 const MAXIMUM_CREDENTIALS: usize = MAXIMUM_REQUESTS as usize;
 
 /// The HTTP state of one call.
@@ -139,7 +139,7 @@ impl WasiHttpHooks for Hooks {
         _: Box<dyn Future<Output = Result<(), Error>> + Send>,
     ) -> Box<dyn Future<Output = Result<Delivered, Error>> + Send> {
         self.sent = self.sent.saturating_add(1);
-        self.remember_credentials(request.headers());
+        let remembered = self.remember_credentials(request.headers());
         let client = Arc::clone(&self.client);
 
         if let Some(outage) = client.observer.as_deref().and_then(Observer::outage) {
@@ -152,6 +152,10 @@ impl WasiHttpHooks for Hooks {
             }
             return Box::new(ready(Err(RequestError::TooMany.into())));
         }
+        if let Err(error) = remembered {
+            client.warn(&error);
+            return Box::new(ready(Err(error.into())));
+        }
 
         let deadline = Instant::now() + self.remaining_time;
         Box::new(async move { client.respond(request, deadline).await.map(deliver) })
@@ -159,14 +163,17 @@ impl WasiHttpHooks for Hooks {
 }
 
 impl Hooks {
-    fn remember_credentials(&mut self, headers: &HeaderMap) {
+    fn remember_credentials(&mut self, headers: &HeaderMap) -> Result<(), RequestError> {
         for header in headers.get_all(AUTHORIZATION) {
             let Some(credential) = authorization::credential(header.as_bytes()) else {
                 continue;
             };
             let secret = Secret::from(credential);
-            if self.credentials.len() == MAXIMUM_CREDENTIALS || self.credentials.contains(&secret) {
+            if self.credentials.contains(&secret) {
                 continue;
+            }
+            if self.credentials.len() == MAXIMUM_CREDENTIALS {
+                return Err(RequestError::TooManyCredentials);
             }
 
             if let Some(observer) = &self.client.observer {
@@ -174,6 +181,7 @@ impl Hooks {
             }
             self.credentials.push(secret);
         }
+        Ok(())
     }
 }
 
@@ -275,7 +283,7 @@ mod tests {
     use wasmtime_wasi_http::FieldMap;
 
     use super::{
-        Arc, Client, Duration, Hooks, MAXIMUM_HEADERS, Request, RequestOptions, Response,
+        Arc, Client, Duration, Error, Hooks, MAXIMUM_HEADERS, Request, RequestOptions, Response,
         Transport, WasiBody, WasiHttpHooks, deliver, ready,
     };
 
@@ -314,6 +322,18 @@ mod tests {
         }
     }
 
+    /// Starts a server that responds to one request, and returns its address.
+    fn serve_once() -> String {
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
+        let host = listener.local_addr().expect("address").to_string();
+        thread::spawn(move || {
+            let (mut connection, _) = listener.accept()?;
+            let _ = connection.read(&mut [0; 4096])?;
+            connection.write_all(b"HTTP/1.1 204 No Content\r\n\r\n")
+        });
+        host
+    }
+
     #[test]
     fn the_first_refused_header_of_a_call_is_named() {
         let log = Arc::new(RecordedLog::default());
@@ -343,15 +363,32 @@ mod tests {
     }
 
     #[test]
-    fn the_timeouts_of_a_request_are_ignored() {
-        let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
-        let host = listener.local_addr().expect("address").to_string();
-        thread::spawn(move || {
-            let (mut connection, _) = listener.accept()?;
-            let _ = connection.read(&mut [0; 4096])?;
-            connection.write_all(b"HTTP/1.1 204 No Content\r\n\r\n")
-        });
+    fn a_credential_that_cannot_be_redacted_is_not_sent() {
+        let host = serve_once();
+        let log = Arc::new(RecordedLog::default());
+        let mut hooks = hooks(vec![host.clone()], log.clone());
+        let mut send = |credentials: usize| {
+            let mut request = Request::get(format!("http://{host}/"));
+            for number in 0..credentials {
+                request = request.header("authorization", format!("Bearer {number:016}"));
+            }
+            let request = request.body(WasiBody::default()).expect("request");
+            let pending = hooks.send_request(request, None, Box::new(ready(Ok(()))));
+            in_tokio(Box::into_pin(pending)).map(|(response, _)| response.status())
+        };
 
+        assert!(matches!(send(33), Err(Error::HttpRequestDenied)));
+        assert_eq!(send(1).expect("a response"), 204);
+        assert_eq!(hooks.credentials.len(), 32);
+        assert_eq!(
+            log.messages(),
+            ["more than 32 credentials in one call; send one `Authorization` header in a request"]
+        );
+    }
+
+    #[test]
+    fn the_timeouts_of_a_request_are_ignored() {
+        let host = serve_once();
         let request = Request::get(format!("http://{host}/")).body(WasiBody::default());
         let options = RequestOptions {
             connect_timeout: Some(Duration::ZERO),

@@ -5,7 +5,7 @@ use keyhost_http::ErrorKind;
 use keyhost_secrets::message::{Explain, Message};
 use wasmtime_wasi_http::Error;
 
-use super::{MAXIMUM_BODY, MAXIMUM_REQUESTS, proxy};
+use super::{MAXIMUM_BODY, MAXIMUM_CREDENTIALS, MAXIMUM_REQUESTS, proxy};
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum RequestError {
@@ -21,6 +21,10 @@ pub(super) enum RequestError {
     ForbiddenHeader(HeaderName),
     #[error("more than {MAXIMUM_REQUESTS} requests in one call")]
     TooMany,
+    #[error(
+        "more than {MAXIMUM_CREDENTIALS} credentials in one call; send one `Authorization` header in a request"
+    )]
+    TooManyCredentials,
     #[error("the request body for {host} timed out, or is larger than {MAXIMUM_BODY} bytes")]
     Incomplete { host: String },
     #[error("{} must be 1 or 0", proxy::VARIABLE)]
@@ -50,7 +54,8 @@ impl From<RequestError> for Error {
         match error {
             RequestError::NotGranted(_)
             | RequestError::Unencrypted(_)
-            | RequestError::ForbiddenHeader(_) => Self::HttpRequestDenied,
+            | RequestError::ForbiddenHeader(_)
+            | RequestError::TooManyCredentials => Self::HttpRequestDenied,
             RequestError::Withheld | RequestError::InvalidProxySwitch => {
                 Self::DestinationUnavailable
             }
