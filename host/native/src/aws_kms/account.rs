@@ -63,8 +63,10 @@ impl Account {
         let profile = Profile::load(attributes, files)?;
         let own = static_credentials(settings)?;
         let web_identity = Role::web_identity(settings)?;
-        let has_identity =
-            own.is_some() || web_identity.is_some() || variable("AWS_ACCESS_KEY_ID").is_some();
+        // The block's profile takes precedence over the keys in the environment.
+        let uses_environment_keys =
+            attributes.profile.is_none() && variable("AWS_ACCESS_KEY_ID").is_some();
+        let has_identity = own.is_some() || web_identity.is_some() || uses_environment_keys;
         // The SDK would go on to the machine's role, which may be in another account.
         if !has_identity {
             profile.check_exists()?;
