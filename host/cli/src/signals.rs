@@ -39,8 +39,9 @@ pub(crate) fn clean_up_on_exit() -> anyhow::Result<()> {
 }
 
 /// After [`clean_up_on_exit`], lets the states in progress finish on the first SIGINT or SIGTERM.
+/// An ignored signal stays ignored, as SIGINT is in a script's background job.
 pub(crate) fn defer_interrupts() -> anyhow::Result<()> {
-    for signal in INTERRUPTS {
+    for signal in INTERRUPTS.into_iter().filter(|signal| !is_ignored(*signal)) {
         flag::register(signal, Arc::clone(&terminal::INTERRUPTED))?;
     }
     DEFERS_INTERRUPT.store(true, Ordering::SeqCst);
