@@ -4,7 +4,9 @@ use std::fmt;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use keyhost_http::{Client, Request, Response, StatusCode, path_segment, without_userinfo};
+use keyhost_http::{
+    Client, ErrorKind, Request, Response, StatusCode, path_segment, without_userinfo,
+};
 use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
@@ -209,14 +211,21 @@ impl Server {
         })
     }
 
+    /// Starts with the current token, because the earlier ones were denied and may have expired.
     fn revoke_issued_tokens(&self) -> Result<()> {
         let issued = lock(&self.issued);
-        for token in issued.iter() {
+        for token in issued.iter().rev() {
             let request = self
                 .request("auth/token/revoke-self")?
                 .timeout(REVOKE_TIMEOUT)
                 .secret_header(TOKEN_HEADER, token)?;
-            self.client.send_once(&request)?;
+
+            // After another failure, the next request may succeed. But a server that hangs would
+            // cost a timeout for each token.
+            let sent = self.client.send_once(&request);
+            if sent.is_err_and(|error| error.kind() == ErrorKind::Timeout) {
+                break;
+            }
         }
         Ok(())
     }
