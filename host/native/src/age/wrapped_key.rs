@@ -50,9 +50,10 @@ impl WrappedKey {
         let recorded = metadata
             .recipients
             .and_then(|list| serde_json::from_value(list).ok());
+        // Even a damaged number shows that the key is a team's, which may have more recipients.
         let members = metadata
             .members
-            .and_then(|number| serde_json::from_value(number).ok());
+            .map(|number| serde_json::from_value(number).unwrap_or(0));
         Self::new(file, recorded.unwrap_or_default(), members)
     }
 
@@ -217,6 +218,22 @@ mod tests {
         let refused = WrappedKey::parse(&metadata);
         assert!(
             matches!(refused, Err(Error::Metadata(message)) if message.contains("200 recipients"))
+        );
+    }
+
+    #[test]
+    fn a_damaged_number_of_members_keeps_the_limit_of_a_team() {
+        let parse = |stanzas: usize| {
+            let stanzas = "-> a\n\n".repeat(stanzas);
+            let mac = "A".repeat(43);
+            let file = format!("age-encryption.org/v1\n{stanzas}--- {mac}\n0123456789abcdef");
+            let metadata = serde_json::json!({ "encrypted_key": file, "members": "many" });
+            WrappedKey::parse(&metadata.to_string())
+        };
+
+        assert_eq!(parse(520).expect("a team's key").members(), 0);
+        assert!(
+            matches!(parse(7_000), Err(Error::Metadata(message)) if message.contains("520 recipients"))
         );
     }
 }
