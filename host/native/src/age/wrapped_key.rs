@@ -121,6 +121,7 @@ impl WrappedKey {
             .take(self.maximum_recipients())
             .cloned()
             .collect();
+        // A plugin's key counts too, because a plugin may write a stanza of one of age's own types.
         let mut age_keys = all
             .iter()
             .filter(|known| !known.key.starts_with("ssh-"))
