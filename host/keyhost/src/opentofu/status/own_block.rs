@@ -33,10 +33,21 @@ pub(crate) fn problem(agent: &Agent, unit: &Unit) -> Option<Message> {
     }
 
     let outline = Outline::read(&unit.site.working, &Inputs::default());
-    let targets = targets_to_check(agent, unit, &outline);
+    let mut targets = outline.targets.clone();
+
+    // A block that declares the state's method works with plain `tofu`, so nothing supplies the
+    // targets that it omits. Any other block relies on the `TF_ENCRYPTION` of `keyhost exec`.
+    let state = methods_of(&outline, &TargetName::State);
+    let is_standalone =
+        state.is_some_and(|methods| methods.first() != Some(&OwnMethod::Undeclared));
+    if is_standalone {
+        let module = Survey::of_module(&unit.site.working, agent.environment());
+        targets.extend(missing_targets(&outline, &module, unit));
+    }
+
     let (name, _) = targets
         .iter()
-        .find(|(name, methods)| is_stale(session.providers(), name, methods))?;
+        .find(|(name, methods)| is_stale(session.providers(), name, methods, is_standalone))?;
 
     let mut problem = message!(
         "the module's own `encryption` block accepts {} from outside the team",
@@ -57,41 +68,29 @@ pub(crate) fn problem(agent: &Agent, unit: &Unit) -> Option<Message> {
     Some(problem)
 }
 
-/// The targets of the module's block, each with the methods that the configuration must accept.
-fn targets_to_check(
-    agent: &Agent,
-    unit: &Unit,
-    outline: &Outline,
-) -> Vec<(TargetName, Vec<OwnMethod>)> {
-    let mut targets = outline.targets.clone();
-
-    // A block that declares the state's method works with plain `tofu`, so nothing supplies the
-    // targets that it omits.
-    let state = methods_of(outline, &TargetName::State);
-    if state.is_some_and(|methods| methods.first() != Some(&OwnMethod::Undeclared)) {
-        let module = Survey::of_module(&unit.site.working, agent.environment());
-        targets.extend(missing_targets(outline, &module, unit));
-        return targets;
-    }
-
-    // Any other block relies on the `TF_ENCRYPTION` of `keyhost exec`, so keyhost did not generate
-    // it. As in the configuration, the first method of a remote state is then the user's choice.
-    for (name, methods) in &mut targets {
-        if matches!(name, TargetName::Remote(_)) && !methods.is_empty() {
-            methods.remove(0);
-        }
-    }
-    targets
-}
-
 /// Whether one of a target's `methods` accepts more than the configuration does.
-fn is_stale(providers: &KeyProviders<'_>, name: &TargetName, methods: &[OwnMethod]) -> bool {
-    !methods.iter().all(|method| {
+fn is_stale(
+    providers: &KeyProviders<'_>,
+    name: &TargetName,
+    methods: &[OwnMethod],
+    is_standalone: bool,
+) -> bool {
+    !methods.iter().enumerate().all(|(index, method)| {
+        // A generated block repeats a remote state's key under several metadata keys. Two methods
+        // are known to have the same key only if it comes from keyhost.
+        let repeats_first = matches!(method, OwnMethod::Keyhost(_)) && *method == methods[0];
+        let is_remote_primary =
+            matches!(name, TargetName::Remote(_)) && (index == 0 || repeats_first);
+
+        // keyhost did not generate a block that relies on `keyhost exec`. As in the configuration,
+        // the first method of a remote state is then the user's choice.
+        if is_remote_primary && !is_standalone {
+            return true;
+        }
+
         // keyhost cannot judge a key that the configuration lacks. Another module's state may need
-        // one, so a remote state may have it if it equals the first of `methods`.
-        let may_be_foreign =
-            matches!(name, TargetName::Remote(_)) && Some(method) == methods.first();
-        is_accepted(providers, name, method).unwrap_or(may_be_foreign)
+        // one, so a remote state may have it, but not as a fallback.
+        is_accepted(providers, name, method).unwrap_or(is_remote_primary)
     })
 }
 
