@@ -9,7 +9,7 @@
 //! evaluates the backend again. The file is harmless if that leads to a declared location.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use keyhost_config::backend::BackendBlock;
 use keyhost_config::lookup::relative_to;
@@ -109,7 +109,7 @@ impl Evidence<'_> {
     }
 
     /// The module's own files beside its declared `var_files` that set a variable of the backend,
-    /// except those whose path looks like that of a file which `tofu` loads by itself.
+    /// except those that `tofu` loads by itself.
     fn unused_variables_files(&self, first: &Declaration) -> Vec<String> {
         let source = self.module.source;
         let used: Vec<_> = self
@@ -128,8 +128,7 @@ impl Evidence<'_> {
 
         let mut files = self.beside_var_files(first);
         files.retain(|file| {
-            let name = file.to_string_lossy();
-            let is_loaded = name.contains("/terraform.tfvars") || name.contains(".auto.tfvars");
+            let is_loaded = is_loaded_automatically(file, source);
             let mut names = self.module.context.variables_in(file).into_iter().flatten();
             !(is_loaded || used.contains(file) || self.declared.excludes(file))
                 && names.any(|name| variables.contains(&name))
@@ -333,6 +332,13 @@ impl Evidence<'_> {
     fn gap(&self, sign: Sign) -> Gap {
         Gap::new(self.module.source, sign)
     }
+}
+
+/// Whether `tofu` loads a variables file in every run of `module`. It searches no subdirectory.
+fn is_loaded_automatically(file: &Path, module: &Path) -> bool {
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    let name = name.strip_suffix(".json").unwrap_or(&name);
+    file.parent() == Some(module) && (name == "terraform.tfvars" || name.ends_with(".auto.tfvars"))
 }
 
 /// A copy of a declaration that also uses `file`.
