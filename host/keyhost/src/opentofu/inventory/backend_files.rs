@@ -24,7 +24,9 @@ use crate::paths::absolute;
 /// Sets two lists of each candidate, without the files that it declares or excludes:
 ///
 /// - `backend_files` keeps its `*.tfbackend` files, and gains the look-alikes that no module
-///   declares. Only the first candidate that finds a look-alike gets it.
+///   declares. Of the candidates with the same nearest configuration, only the first that finds a
+///   look-alike gets it, so that one file does not cause an error for every module. Another
+///   configuration may exclude other files, or have the team key to which a command is limited.
 /// - `shared_files` gets the look-alikes that only other modules declare.
 ///
 /// Look-alikes are sought only below `top`, the searched directory. A file elsewhere may be
@@ -40,10 +42,12 @@ pub(super) fn keep_unused(candidates: &mut [&mut Candidate], top: &Path) {
 
     // Many declared files have the same look-alikes, and finding those reads a whole directory.
     let mut cache = BTreeMap::new();
-    let mut reported = BTreeSet::new();
+    let mut reported_by_config = BTreeMap::<_, BTreeSet<_>>::new();
     for candidate in candidates {
         let source = &candidate.source;
         let own = declared_files(candidate);
+        let config = candidate.declared.nearest.clone().map(|(config, _)| config);
+        let reported = reported_by_config.entry(config).or_default();
 
         let mut unused: Vec<_> = candidate
             .backend_files
