@@ -504,7 +504,8 @@ struct OutdatedStates {
     /// configuration.
     undecryptable: usize,
     has_unencrypted: bool,
-    /// Other advice, if a `rekey` could give one of the states another environment's key.
+    /// Other advice, if a `rekey` would fail, or could give one of the states another environment's
+    /// key.
     instead_of_rekey: Option<String>,
 }
 

@@ -3,7 +3,7 @@
 //! keyhost has `tofu` read the state, and sees which method decrypts it and which metadata the key
 //! providers stored. Each difference is one of [`Status::problems`]. Most are the state's own,
 //! such as a fallback key or other *readers* (those who can decrypt it). [`Status::needs_rekey`]
-//! counts every problem except these two kinds, which a rekey does not fix:
+//! counts every problem except these two kinds, which are not the state's own:
 //!
 //! - Entries of a team's key file that need an outdated KMS key version.
 //! - Settings that would accept forged data. These come last.
@@ -103,7 +103,8 @@ pub struct Status {
     /// Whether a write would change the state's readers or context.
     #[serde(skip)]
     changes_access: bool,
-    /// The advice that replaces a `rekey`, which could give the state another environment's key.
+    /// The advice that replaces a `rekey`, which would fail or could give the state another
+    /// environment's key.
     #[doc(hidden)]
     #[serde(skip)]
     pub instead_of_rekey: Option<String>,
@@ -243,6 +244,10 @@ impl Module<'_> {
             && let Err(error) = require_own_access(providers, address)
         {
             status.problems.push(error.to_string());
+            // A rekey fails on the same check.
+            status.instead_of_rekey.get_or_insert_with(|| {
+                "give each configuration its own access to the key file; see the problem that is listed for each state".to_owned()
+            });
         }
 
         // This comes after the unlock, which may have obtained a KMS's credentials.
