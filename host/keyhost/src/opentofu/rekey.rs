@@ -202,8 +202,8 @@ impl Module<'_> {
     /// decrypts the state and creates the new key, but omits the checks that only guard the write.
     ///
     /// # Errors
-    /// If the state cannot be decrypted, `tofu` would drop one of its fields, or the new key cannot
-    /// be created.
+    /// If the state cannot be decrypted, `tofu` would drop one of its fields or not encrypt it, or
+    /// the new key cannot be created.
     pub fn preview_rekey(&self, workspace: &str) -> Result<Option<Rekeyed>> {
         overridden::check(self.session(workspace)?.providers())?;
         let Some(snapshot) = take_snapshot(self, workspace, self.lock_timeout)? else {
@@ -212,6 +212,7 @@ impl Module<'_> {
         };
 
         let goal = self.goal(&self.unit(workspace)?)?;
+        self.require_encryption(workspace, &goal)?;
         self.check_key(workspace, &goal, &snapshot, Run::Preview)?;
         self.result(workspace, &goal, &Before::of(&snapshot))
             .map(Some)
