@@ -73,6 +73,9 @@ impl KmsComponent {
 }
 
 /// Whether `metadata` has `value` at any depth, as a field's name or value, or as part of one.
+///
+/// A string counts as a part only with its quotation marks, as in nested JSON. A short one could
+/// occur in any ciphertext, and would excuse a component that ignores the attribute.
 fn has_copy(metadata: &Value, value: &Value) -> bool {
     match metadata {
         _ if metadata == value => true,

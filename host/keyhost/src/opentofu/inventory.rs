@@ -310,6 +310,9 @@ impl<'a> Inventory<'a> {
         // so any such attribute normally counts as a use. The value is settled only if the
         // location's `var_files` supply variables, and no workspace can change the result. A gap is
         // about another location, which may have any of the module's keys.
+        //
+        // `file` may also depend on a variable that the `var_files` do not set. Counting that as a
+        // use would find no more states, because each one is then judged by this command's value.
         let has_settled_values = matches!(entry.verdict, Verdict::Covered(_))
             && entry.gaps.is_empty()
             && config.depends_on_location()
