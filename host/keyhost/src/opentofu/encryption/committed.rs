@@ -23,6 +23,7 @@ use hcl::{Block, Body, Expression};
 use keyhost_config::Config;
 use keyhost_config::module::GUARD_FILE;
 use keyhost_config::reference::Address;
+use keyhost_config::states::States;
 use keyhost_config::target::TargetName;
 use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
 use keyhost_policy::log::NoLog;
@@ -36,7 +37,9 @@ use crate::keys::key_provider::KeyProviders;
 use crate::keys::migration::Migration;
 use crate::opentofu::agent::readers::may_refuse_reader_changes;
 use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::survey::Survey;
+use crate::paths::canonical;
 
 /// A guessed name that stands for [`names::COMMON_KEY`]. `exec` and `rekey` store a copy of the
 /// metadata under that key, whatever the method is called.
@@ -82,6 +85,7 @@ pub fn standalone(
         providers: &providers,
         keyhost,
         is_guarded: form == Form::Module && directory.join(GUARD_FILE).exists(),
+        has_var_files: has_var_files(config, directory, form),
         blocks: Blocks::default(),
     };
     for target in targets(&providers, &survey, &Migration::None)? {
@@ -96,12 +100,33 @@ pub fn standalone(
     blocks::format(body)
 }
 
+/// Whether a `states` block declares `var_files` for a module that gets these settings. The
+/// declarations are read, because the module need not be initialized with one of them yet.
+fn has_var_files(config: &Config, directory: &Path, form: Form) -> bool {
+    let lookup = Lookup::new(Environment::current(), config.file(), true);
+    let declared = lookup.declared(&canonical(directory)).unwrap_or_default();
+    let mut declarations = declared.locations;
+
+    // `TF_ENCRYPTION` also applies to the configuration's other modules.
+    if form == Form::Environment
+        && let Some(Ok(states)) = config.file().map(States::read)
+    {
+        declarations.extend(states.modules);
+    }
+
+    declarations
+        .iter()
+        .any(|declaration| !declaration.var_files.is_empty())
+}
+
 /// Turns targets into key providers and methods that start `keyhost external`.
 struct Generator<'a, 'config> {
     providers: &'a KeyProviders<'config>,
     keyhost: &'a [String],
     /// Whether the settings go into a module that has a guard file.
     is_guarded: bool,
+    /// The result of [`has_var_files`].
+    has_var_files: bool,
     blocks: Blocks,
 }
 
@@ -146,7 +171,7 @@ impl Generator<'_, '_> {
         let mut command = self.keyhost.to_vec();
         command.extend(["external".to_owned(), method.provider.to_string()]);
         // `tofu` does not tell a key provider which target the key is for, so `--for` does.
-        let purpose = purpose(self.providers, target, &method.provider);
+        let purpose = purpose(self.providers, target, &method.provider, self.has_var_files);
         if let Some(purpose) = purpose {
             command.extend(["--for".to_owned(), purpose.to_owned()]);
         }
@@ -185,23 +210,26 @@ impl Generator<'_, '_> {
     }
 }
 
-/// The value of `keyhost external --for`. Without that option, a request counts as the state's. Two
-/// kinds of provider get it:
+/// The value of `keyhost external --for`. Without that option, a request counts as the state's. It
+/// matters in three cases:
 ///
 /// - An `age` block with `refuse_reader_changes` refuses to change who can decrypt the state. That
 ///   must not apply to a plan or a remote state.
 /// - A team key is stricter with plans than with states.
+/// - If `var_files` select the key, a saved plan is refused if its state has other readers. A
+///   remote state that `tofu` reads while it applies the plan may have any readers.
 fn purpose(
     providers: &KeyProviders<'_>,
     target: &TargetName,
     address: &Address,
+    has_var_files: bool,
 ) -> Option<&'static str> {
     let guards_readers = may_refuse_reader_changes(providers, address);
     match target {
         TargetName::Plan if guards_readers || providers.blocks.team_behind(address).is_some() => {
             Some("plan")
         }
-        TargetName::Remote(_) if guards_readers => Some("remote"),
+        TargetName::Remote(_) if guards_readers || has_var_files => Some("remote"),
         _ => None,
     }
 }
