@@ -57,6 +57,13 @@ enum Evidence {
     Suspicion,
 }
 
+/// How the command ended.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    Succeeded,
+    Failed,
+}
+
 /// A command that is about to run.
 pub struct Check {
     invocation: Invocation,
@@ -115,6 +122,22 @@ impl Check {
     /// # Errors
     /// If one has an unencrypted state that its configuration does not allow.
     pub fn after(&self, agent: &Agent) -> Result<()> {
+        match self.examine(agent, Outcome::Succeeded) {
+            Some(error) => Err(error.into()),
+            None => Ok(()),
+        }
+    }
+
+    /// The check for a command that failed, which may have written states before that. It only
+    /// warns, so that the command's exit code stands, and reads no remote state.
+    pub fn after_failure(&self, agent: &Agent) {
+        if let Some(error) = self.examine(agent, Outcome::Failed) {
+            agent.warn(&error.explain());
+        }
+    }
+
+    /// Gives the warnings, and returns the error about the states that must not be unencrypted.
+    fn examine(&self, agent: &Agent, outcome: Outcome) -> Option<TofuError> {
         let lookup = &agent.resolver.lookup;
         let deadline = Instant::now() + BACKEND_TIMEOUT;
 
@@ -126,6 +149,14 @@ impl Check {
                 Backend::saved(&directory, &data).unwrap_or_else(|| Backend::implicit(&directory));
 
             self.warn_about_test_state(agent, &directory);
+            // After a failure or an interrupt, the user should not wait for a backend. If `tofu`
+            // has rejected an unencrypted state, the diagnosis has reported it already.
+            if outcome == Outcome::Failed
+                && (!backend.is_local() || called_agent_from(agent, &directory))
+            {
+                continue;
+            }
+
             self.warn_about_other_key(agent, &directory, &backend);
             self.warn_about_unreadable(agent, &directory, &data, &backend);
             // `tofu test` does not write the module's state.
@@ -154,18 +185,7 @@ impl Check {
                 .help("if that is intended, exclude the module in the `states` block");
             agent.warn(&warning);
         }
-        match left_unencrypted(to_refuse) {
-            Some(error) => Err(error.into()),
-            None => Ok(()),
-        }
-    }
-
-    /// The check for a command that failed. It warns only about the state that `tofu test` leaves
-    /// if it cannot destroy its resources, and does not examine the modules' own states.
-    pub fn after_failure(&self, agent: &Agent) {
-        for directory in self.modules(agent) {
-            self.warn_about_test_state(agent, &directory);
-        }
+        left_unencrypted(to_refuse)
     }
 
     fn warn_about_test_state(&self, agent: &Agent, directory: &Path) {
