@@ -159,6 +159,7 @@ impl Check {
 
             self.warn_about_other_key(agent, &directory, &backend);
             self.warn_about_unreadable(agent, &directory, &data, &backend);
+            self.warn_about_unjudged(agent, &directory, &backend);
             // `tofu test` does not write the module's state.
             if self.invocation.is_test()
                 || !self.has_plaintext(agent, &directory, &data, backend, deadline)
@@ -253,6 +254,27 @@ impl Check {
         }
     }
 
+    /// Warns about a new unencrypted local state in a module whose `states` blocks are unusable.
+    /// Its configuration does not load then, so [`Check::has_plaintext`] does not report it.
+    fn warn_about_unjudged(&self, agent: &Agent, directory: &Path, backend: &Backend) {
+        if self.has_new_plaintext(backend)
+            && let Err(error) = agent.resolver.lookup.declared(directory)
+        {
+            let warning = message!(
+                "the command left an unencrypted state in {}",
+                module_name(&lookup::outside_caches(directory)),
+                cause = "cannot tell whether that is intended",
+                cause = error.explain()
+            );
+            agent.warn(&warning);
+        }
+    }
+
+    fn has_new_plaintext(&self, backend: &Backend) -> bool {
+        self.new_states(backend)
+            .any(|state| is_file_encrypted(&state) == Some(false))
+    }
+
     /// The files of a local backend that the command wrote.
     fn new_states(&self, backend: &Backend) -> impl Iterator<Item = PathBuf> {
         backend
@@ -311,11 +333,8 @@ impl Check {
         let must_be_encrypted = || !diagnosis::reads_unencrypted(agent, directory);
 
         if backend.is_local() {
-            let has_new_plaintext = self
-                .new_states(&backend)
-                .any(|state| is_file_encrypted(&state) == Some(false));
             // During a migration, Terragrunt copies a unit's unencrypted state for `tofu` to read.
-            return has_new_plaintext
+            return self.has_new_plaintext(&backend)
                 && !(self.is_migration && called_agent_from(agent, directory))
                 && must_be_encrypted();
         }
