@@ -107,8 +107,11 @@ impl ApprovedValues {
             }
 
             let approved = self.of(name);
-            // A field may name the operation, so `decrypt` matches an approved `encrypt`.
-            let is_match = |other: &&str| other == value || opposite(other).as_ref() == Some(value);
+            // A field may name the operation, so `decrypt` matches an approved `encrypt`. As
+            // the names of keys, those are two keys.
+            let is_match = |other: &&str| {
+                other == value || (!selects_key(name) && opposite(other).as_ref() == Some(value))
+            };
             if !approved.is_empty() && !approved.iter().any(is_match) {
                 return Err(Rule::FixedFields.violated(format!(
                     "the stored metadata asks for {name} = {:.200}, which is not approved for this block",

@@ -41,6 +41,15 @@ fn a_stored_key_id_or_mode_that_differs_from_the_wrap_request_is_refused() {
 }
 
 #[test]
+fn a_key_that_is_named_like_an_operation_approves_no_other_key() {
+    for (wrap, stored) in [("key_id", "key_id"), ("key_id", "kid"), ("key", "key")] {
+        let enforce = |key| enforce(&[(wrap, "encrypt")], &[(stored, key)]);
+        assert!(enforce("encrypt").is_some(), "{stored}");
+        assert_eq!(enforce("decrypt"), None, "{stored}");
+    }
+}
+
+#[test]
 fn a_version_alias_allows_any_well_formed_stored_version() {
     for (wrap, stored, is_accepted) in [
         ("0", "7", true),
