@@ -100,7 +100,7 @@ fn compare_with_attributes(component: &KmsComponent, protocol: &Protocol) -> Str
             text += &line(&" ".repeat(row.label.len()), marks.trim_end());
         }
     }
-    text += "  ^ marks what the component chose; the rest comes from your attributes\n";
+    text += "  ^ marks the parts of URLs and values that the component chose; review the other rows too\n";
 
     // `reaches_request` tries other values for an attribute. It gets no extra values and no example
     // metadata here. Its `None` is inconclusive, and causes no warning.
