@@ -142,9 +142,8 @@ fn has_outside_comments(hcl_file: &Path, word: &str) -> bool {
 
 /// Removes HCL's three kinds of comments. A string can have their markers, as `"**/*.tf"` does.
 ///
-/// This does not recognize an escaped quotation mark, a heredoc or a string inside `${}`. A glob
-/// such as `build/*` there must not hide the rest of the file, so `/*` starts a comment only at the
-/// start of a word.
+/// This does not recognize a heredoc or a string inside `${}`. A glob such as `build/*` there must
+/// not hide the rest of the file, so `/*` starts a comment only at the start of a word.
 fn without_comments(hcl: &[u8]) -> Vec<u8> {
     let mut code = Vec::new();
     let mut is_in_string = false;
@@ -155,6 +154,11 @@ fn without_comments(hcl: &[u8]) -> Vec<u8> {
             [] => return code,
             [b'#', ..] | [b'/', b'/', ..] if !is_in_string => after(rest, b"\n"),
             [b'/', b'*', comment @ ..] if starts_word => after(comment, b"*/"),
+            // An escaped quotation mark does not end the string.
+            [b'\\', escaped @ (b'"' | b'\\'), tail @ ..] if is_in_string => {
+                code.push(*escaped);
+                tail
+            }
             [byte, tail @ ..] => {
                 match byte {
                     b'"' => is_in_string = !is_in_string,
