@@ -152,11 +152,16 @@ fn lost_values(before: &Protocol, grants: &BlockGrants, after: &Protocol) -> Vec
             .any(|other| normalize(other) == normalize(name))
     };
 
+    // A grant with other URLs may be for another service, whose data neither release reads. One
+    // URL in common is enough, because the other may name a key version.
+    let service = &before.service;
     grants
         .earlier(before)
-        .filter(|grant| grant.wrap_url == before.service.wrap_url)
+        .filter(|grant| {
+            grant.wrap_url == service.wrap_url || grant.unwrap_url == service.unwrap_url
+        })
         .flat_map(|grant| &grant.wrap_fields)
-        .filter(|field| !before.service.wrap_fields.contains(field))
+        .filter(|field| !service.wrap_fields.contains(field))
         .filter(|(name, _)| is_from_metadata(before, name) && !is_from_metadata(after, name))
         .map(|(name, value)| shown_text::sanitize(&format!("{name} = {value:?}")))
         .collect()
