@@ -87,6 +87,13 @@ ephemeral_resource "derived-key" "backup" {{
         Self(directory)
     }
 
+    /// Adds blocks to the configuration.
+    fn configure(&self, blocks: &str) {
+        let path = self.0.path().join("keyhost.hcl");
+        let config = fs::read_to_string(&path).expect("configuration");
+        fs::write(path, config + blocks).expect("configuration");
+    }
+
     fn command(&self, arguments: &[&str]) -> Command {
         let mut command = program();
         command
@@ -110,12 +117,18 @@ ephemeral_resource "derived-key" "backup" {{
     /// Starts `exec` in its own process group, and returns once its shell has run `setup`. The shell
     /// runs for as long as the file `hold` exists.
     fn hold(&self, setup: &str) -> Child {
+        self.hold_after(&[], setup)
+    }
+
+    /// Like [`Self::hold`], but opens the resources at `addresses` before the session.
+    fn hold_after(&self, addresses: &[&str], setup: &str) -> Child {
         let script = format!(
             "{AWAIT_FORWARDING}\n{setup}\n: > hold; while [ -e hold ]; do sleep 0.05; done"
         );
         let _ = fs::remove_file(self.0.path().join("hold"));
         let stderr = File::create(self.0.path().join("stderr")).expect("create");
-        let mut command = self.command(&[SESSION, ENV, "--", "sh", "-c", &script]);
+        let mut command = self.command(addresses);
+        command.args([SESSION, ENV, "--", "sh", "-c", &script]);
         command.stdin(Stdio::null()).stderr(stderr).process_group(0);
         let child = command.spawn().expect("starts");
         self.wait_until(|| self.0.path().join("hold").exists());
@@ -735,6 +748,34 @@ fn exec_takes_over_the_leases_of_a_killed_supervisor() {
         let expected_message = "taking over the leases of ephemeral_resource.session.ci";
         fixture.wait_until(|| fixture.stderr().contains(expected_message));
     });
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
+fn a_lease_that_cannot_be_taken_over_does_not_affect_the_others() {
+    let fixture = Fixture::new();
+    let copy = fixture.0.path().join("copy.wasm");
+    fs::copy(guest("derived-key"), &copy).expect("copy");
+    fixture.configure(&component("copy", &copy, ""));
+    fixture.configure(
+        r#"ephemeral_resource "copy" "first" {
+  key     = key_provider.static.main
+  context = "first"
+}
+"#,
+    );
+
+    let mut child = fixture.hold_after(&["ephemeral_resource.copy.first"], "");
+    fs::remove_file(copy).expect("remove");
+    kill_process(supervisor(&child), Signal::KILL).expect("kill");
+    fs::remove_file(fixture.0.path().join("hold")).expect("remove");
+
+    assert_eq!(child.wait().expect("ends").code(), Some(1));
+    let stderr = fixture.stderr();
+    assert_eq!(fixture.leases(), [""; 0], "{stderr}");
+    let expected_message = "cannot take over the lease of ephemeral_resource.copy.first, which";
+    assert!(stderr.contains(expected_message), "{stderr}");
+    assert_eq!(stderr.matches("cannot take over").count(), 1, "{stderr}");
 }
 
 /// Returns a process's resident memory in kibibytes, and its number of open files.

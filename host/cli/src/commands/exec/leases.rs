@@ -136,21 +136,22 @@ impl<'a> LeaseManager<'a> {
             WallClock::system(),
             Box::new(|error| stderr::warning(&error.explain())),
         );
-        if let Err(error) = self.resume(&latest, &mut leases) {
-            stderr::warning(&message!(
-                "cannot take over the leases of {names}, which stay open until they expire",
-                cause = error::explain(&error)
-            ));
-            self.has_lost_lease = true;
+        for lease in &latest {
+            if let Err(error) = self.resume(lease, &mut leases) {
+                stderr::warning(&message!(
+                    "cannot take over the lease of {}, which stays open until it expires",
+                    lease.address,
+                    cause = error::explain(&error)
+                ));
+                self.has_lost_lease = true;
+            }
         }
         self.taken_over = Some(leases);
     }
 
-    fn resume(&self, latest: &[LeaseState], leases: &mut Leases) -> anyhow::Result<()> {
+    fn resume(&self, lease: &LeaseState, leases: &mut Leases) -> anyhow::Result<()> {
         let resources = resources(self.global, self.config)?;
-        for lease in latest {
-            leases.keep(resources.resume(&lease.address.parse()?, lease.as_lease())?);
-        }
+        leases.keep(resources.resume(&lease.address.parse()?, lease.as_lease())?);
         Ok(())
     }
 
