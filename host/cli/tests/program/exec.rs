@@ -1,6 +1,7 @@
 //! `keyhost exec` passes ephemeral values to a command, and leaves no lease open.
 
 use std::fs::{self, File};
+use std::net::TcpListener;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
@@ -776,6 +777,42 @@ fn a_lease_that_cannot_be_taken_over_does_not_affect_the_others() {
     let expected_message = "cannot take over the lease of ephemeral_resource.copy.first, which";
     assert!(stderr.contains(expected_message), "{stderr}");
     assert_eq!(stderr.matches("cannot take over").count(), 1, "{stderr}");
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
+fn exec_closes_the_leases_of_a_supervisor_that_is_killed_while_it_opens_another() {
+    let silent_server = TcpListener::bind("127.0.0.1:0").expect("bind");
+    silent_server.set_nonblocking(true).expect("nonblocking");
+    let host = silent_server.local_addr().expect("address");
+    let fixture = Fixture::new();
+    fixture.configure(&format!(
+        r#"component "openbao-lease" {{
+  grants {{
+    secrets = true
+    network = ["{host}"]
+  }}
+}}
+ephemeral_resource "openbao-lease" "second" {{
+  address = "http://{host}"
+  token   = "a-made-up-token-for-tests"
+  path    = "database/creds/app"
+}}
+"#
+    ));
+
+    let second = "ephemeral_resource.openbao-lease.second";
+    let mut child = fixture.start(&[SESSION, second, ENV, "--", "true"]);
+    let mut connection = None;
+    fixture.wait_until(|| {
+        connection = silent_server.accept().ok();
+        connection.is_some()
+    });
+    assert_eq!(fixture.leases().len(), 1);
+    kill_process(supervisor(&child), Signal::KILL).expect("kill");
+
+    assert_eq!(child.wait().expect("ends").code(), Some(1));
+    assert_eq!(fixture.leases(), [""; 0]);
 }
 
 /// Returns a process's resident memory in kibibytes, and its number of open files.

@@ -82,10 +82,16 @@ impl<'a> LeaseManager<'a> {
                     return Err(CommandEnded(128 + number).into());
                 }
                 Event::SupervisorExited => {
-                    return Err(match self.supervisor.take() {
-                        Some(supervisor) => supervisor.error(),
-                        None => anyhow::anyhow!("the lease supervisor is not running"),
-                    });
+                    let Some(mut supervisor) = self.supervisor.take() else {
+                        anyhow::bail!("the lease supervisor is not running");
+                    };
+                    // A supervisor that fails closes the leases that it has opened so far. One that
+                    // is killed cannot.
+                    let was_killed = supervisor.has_closed_all().is_none();
+                    if was_killed {
+                        self.take_over();
+                    }
+                    return Err(supervisor.error());
                 }
                 Event::CommandExited(_) => {}
             }

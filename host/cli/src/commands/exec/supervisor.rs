@@ -124,7 +124,7 @@ impl Supervisor {
 
     /// Waits for the supervisor, and returns whether it closed all leases, or `None` if it was
     /// killed. It reports unclosed leases itself.
-    pub(super) fn has_closed_all(mut self) -> Option<bool> {
+    pub(super) fn has_closed_all(&mut self) -> Option<bool> {
         let status = self.0.wait().ok()?;
         status.code().map(|code| code == 0)
     }
