@@ -107,6 +107,11 @@ impl Report {
         });
     }
 
+    fn append(&mut self, later: Self) {
+        self.rows.extend(later.rows);
+        self.exit_code = self.exit_code.or(later.exit_code);
+    }
+
     /// Removes the rows of the key providers behind a method that has failed. They only describe
     /// the blocks, and so say "ok" even while a provider's service is down.
     fn withdraw_providers(&mut self, config: &Config, failed: &Method) {
@@ -127,9 +132,9 @@ pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
     // declares a credentials helper. One further up then encrypts the states, so check both.
     let for_states = global.searching(Search::States);
     if global.config_path() != for_states.config_path() {
-        check_config(global, &mut report);
+        report.append(config_report(global));
     }
-    check_config(&for_states, &mut report);
+    report.append(config_report(&for_states));
     check_clients(&mut report);
 
     let text: String = report.rows.into_iter().map(|row| row.text).collect();
@@ -139,6 +144,13 @@ pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
         Some(code) => Err(CommandEnded(code).into()),
         None => Ok(()),
     }
+}
+
+/// Each configuration has its own report, because two of them may have blocks of the same name.
+fn config_report(global: &Global) -> Report {
+    let mut report = Report::default();
+    check_config(global, &mut report);
+    report
 }
 
 /// Checks the configuration that `global.search` finds. Only with [`Search::States`] is that the
