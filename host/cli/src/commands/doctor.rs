@@ -169,12 +169,17 @@ fn check_config(global: &Global, report: &mut Report) {
     let has_agent = is_under_exec(global);
     let providers = global.key_providers(&config);
     check_key_providers(&config, &providers, has_agent, report);
-    check_secrets(global, &config, report);
+    // Each secret that is used for encryption must match its variable's `command` or `file`.
+    if let Err(error) = global.key_providers(&config).confirm() {
+        report.add("variables", Err(error.into()));
+    }
+    let has_key_problem = report.exit_code.is_some();
+
+    check_secret_files(global, &config, report);
     check_components(global, &config, report);
 
-    // The methods would repeat the error of a failed key provider. They are skipped after any other
-    // problem in the report too.
-    if report.exit_code.is_none() {
+    // The methods would repeat the error of a key provider or a variable.
+    if !has_key_problem {
         check_methods(global, &config, report);
     }
 
@@ -270,13 +275,8 @@ fn check_plugins(global: &Global, config: &Config, has_agent: bool, report: &mut
     }
 }
 
-/// Checks that each secret used for encryption matches its variable's `command` or `file`, and that
-/// secret files stay out of Git.
-fn check_secrets(global: &Global, config: &Config, report: &mut Report) {
-    if let Err(error) = global.key_providers(config).confirm() {
-        report.add("variables", Err(error.into()));
-    }
-
+/// Checks that secret files stay out of Git.
+fn check_secret_files(global: &Global, config: &Config, report: &mut Report) {
     // Check the passphrase file of `keyhost init` even if the configuration does not name it. The
     // user may have changed to another secret, and left that file behind.
     let own = own_config(global).with_file_name(passphrase::FILE);
