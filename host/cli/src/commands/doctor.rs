@@ -3,7 +3,7 @@
 //!
 //! The report has a row for each result: `ok`, `PROBLEM`, or `-` for a note. Only a problem fails
 //! the command, and the checks continue after one. Keys are derived and discarded, and no state or
-//! configuration is changed.
+//! configuration is changed. An existing store can be: see [`storage_for_checks`].
 //!
 //! Under `keyhost exec`, only its *agent* (the key server) has the secrets. The blocks of providers
 //! and plugins are then listed without a test, and any check that needs a key asks the agent.
@@ -510,6 +510,10 @@ fn try_method(global: &Global, config: &Config, target: Target) -> anyhow::Resul
 
 /// The configured store if it has its key, or else one in memory. Opening a store for the first
 /// time creates that key, which a check must not do.
+///
+/// Loading a plugin writes to an existing store as it does for any other command. During a change
+/// of the store's method, it re-encrypts the store's key, or deletes the copy for the old method. It
+/// also records the key of a provider that a block with storage uses for the first time.
 fn storage_for_checks(global: &Global, config: &Config) -> anyhow::Result<Arc<dyn Storage>> {
     if config.has_target(&TargetName::Storage) {
         let storage = global.storage(config)?;
