@@ -123,8 +123,15 @@ fn proof_of_lost_config(config: &Path) -> Option<Message> {
 
 /// Refuses a command such as `-- "op read …"`, since no shell will split it, or an empty word.
 fn check_passphrase_command(words: &[String]) -> Result<(), UsageError> {
-    let is_unsplit = matches!(words, [only] if only.contains(' '));
-    if is_unsplit || words.iter().any(String::is_empty) {
+    if words.iter().any(String::is_empty) {
+        let message = message!(
+            "the passphrase command has an empty argument",
+            help = "remove it, or set the shell variable that it comes from"
+        );
+        return Err(UsageError::new(message));
+    }
+
+    if matches!(words, [only] if only.contains(' ')) {
         let message = message!(
             "the passphrase command is a single quoted argument",
             help = "pass the program and each argument separately, as in `-- op read …`"
