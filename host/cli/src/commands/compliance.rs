@@ -153,16 +153,27 @@ fn grants(command: &Compliance) -> Vec<Grant> {
     grants
 }
 
-/// The flags that repeat this run's grants, mock, earlier release, seed, memory and fuel.
+/// The flags that repeat this run. The report adds the component, its case file and the check.
 fn rerun_flags(command: &Compliance) -> Vec<String> {
-    let mut grants: Vec<_> = command.grant.iter().map(String::as_str).collect();
-    if command.reveal {
-        grants.push("secrets");
+    let mut flags = flags_with(command, &grant_names(command));
+    if command.time_limit != Options::default().time {
+        let limit = format!("{}s", command.time_limit.as_secs_f64());
+        flags.extend(["--time-limit".to_owned(), limit]);
     }
-    flags_with(command, &grants)
+    flags
 }
 
-/// Like [`rerun_flags`], with other grants.
+/// The values of `--grant`, including the one that `--reveal` stands for.
+fn grant_names(command: &Compliance) -> Vec<&str> {
+    let mut names: Vec<_> = command.grant.iter().map(String::as_str).collect();
+    if command.reveal && !names.contains(&"secrets") {
+        names.push("secrets");
+    }
+    names
+}
+
+/// The flags for these grants, and for this run's mock, earlier release, seed, memory and fuel. An
+/// attestation records them.
 fn flags_with(command: &Compliance, grants: &[&str]) -> Vec<String> {
     let mut flags = Vec::new();
     let mut add =
@@ -255,7 +266,7 @@ fn predicate(command: &Compliance, report: &Report) -> Value {
 
     let flags = match report.block_grants() {
         Some(grants) => flags_with(command, grants),
-        None => rerun_flags(command),
+        None => flags_with(command, &grant_names(command)),
     };
     let mut settings = json!({ "suites": command.suite, "flags": flags });
     if let Some(responses) = report.responses {
