@@ -254,9 +254,24 @@ impl Installed {
                 .then_some(beside);
         }
 
-        let cases = published_cases(previous).ok().flatten()?;
+        let cases = downloaded_cases("installed", published_cases(previous))?;
         self.staged.save_cases(&cases).ok()
     }
+}
+
+/// The case file of the "new" or "installed" `release`, if it has one. A failed download is only a
+/// warning, because the upgrade check may have enough else to compare.
+fn downloaded_cases(
+    release: &str,
+    download: keyhost_oci::Result<Option<Vec<u8>>>,
+) -> Option<Vec<u8>> {
+    download.unwrap_or_else(|error| {
+        stderr::warning(&message!(
+            "cannot download the {release} release's case file, so the upgrade check runs without it",
+            cause = error
+        ));
+        None
+    })
 }
 
 /// The release that is being added.
@@ -360,11 +375,7 @@ fn compare_releases(
     // blocks, and its outcome is `Skipped` if it has too little to compare.
     let cases = match &command.cases {
         Some(path) => Some(path.clone()),
-        None => new
-            .artifact
-            .cases()
-            .ok()
-            .flatten()
+        None => downloaded_cases("new", new.artifact.cases())
             .map(|cases| new.staged.save_cases(&cases))
             .transpose()?,
     };
