@@ -38,6 +38,7 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
         },
     )?;
 
+    // Any errors of the scan have been printed, and have the same exit code as this one.
     if let Some(name) = &command.workspace
         && report.is_empty.is_empty()
     {
