@@ -141,9 +141,10 @@ impl From<Proof> for Evidence {
 /// The result of reading a state with the method that encrypts.
 enum PulledState {
     Decrypted(StateContents, StoredMetadata),
+    /// The key decrypted the state, but `tofu`'s output could not be parsed.
+    Garbled,
     Missing,
-    /// The state is unencrypted or has another key, the key is unavailable, or `tofu`'s output
-    /// could not be parsed.
+    /// The state is unencrypted or has another key, or the key is unavailable.
     Failed,
 }
 
@@ -241,6 +242,10 @@ pub(super) fn of_state(
             PulledState::Decrypted(state, stored) => {
                 of_decrypted_state(agent, unit, command, &state, &stored)
             }
+            PulledState::Garbled => Ok(Proof::Unreadable.because(message!(
+                "keyhost's key decrypts the state, but `tofu state pull` printed no valid state",
+                help = "if tofu is a wrapper, set KEYHOST_TOFU to the real program"
+            ))),
             PulledState::Missing => Ok(Proof::Absent.because(lacks_key)),
             PulledState::Failed => Ok(Proof::Unreadable.because(lacks_key)),
         })
@@ -348,10 +353,11 @@ fn read_with_own_key(
         let output = &read.process.stdout;
         let contents =
             find_state(output).and_then(|state| serde_json::from_slice(&output[state]).ok());
-        return Ok(match contents {
-            Some(contents) => PulledState::Decrypted(contents, read.stored),
-            None => PulledState::Failed,
-        });
+        return match contents {
+            Some(contents) => Ok(PulledState::Decrypted(contents, read.stored)),
+            None if read.process.succeeded => Ok(PulledState::Garbled),
+            None => Err(read.error("tofu failed to read the state").into()),
+        };
     }
     if read.has_no_state() {
         return Ok(PulledState::Missing);
