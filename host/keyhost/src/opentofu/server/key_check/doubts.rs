@@ -200,29 +200,31 @@ impl Doubts {
         let Some(first) = variables.first() else {
             return;
         };
-        let warning = message!(
-            "{OTHER_ENVIRONMENT}",
-            cause = format!(
-                "var.{first} selects the new key, and is not from that state's `var_files`"
-            ),
-            help = "{SELECT_BY_STATE}; {}",
-            no_selection(comparison.providers, first)
-        );
+        let warning = |name: &str| {
+            message!(
+                "{OTHER_ENVIRONMENT}",
+                cause = format!(
+                    "var.{name} selects the new key, and is not from that state's `var_files`"
+                ),
+                help = "{SELECT_BY_STATE}; {}",
+                no_selection(comparison.providers, name)
+            )
+        };
 
         let mut opaque = comparison.opaque_variables(tofu, addresses);
         opaque.retain(|(variable, _)| variables.contains(&variable.name));
 
         // Any `var_files` that set one of these variables were declared for other workspaces, so
         // the user has not chosen that value for this state.
-        let is_borrowed = opaque
+        let borrowed = opaque
             .iter()
-            .any(|(variable, _)| variable.is_from_var_files);
-        if is_borrowed {
-            self.add_warning(DoubtKind::BorrowedValue, Some(warning));
+            .find(|(variable, _)| variable.is_from_var_files);
+        if let Some((variable, _)) = borrowed {
+            self.add_warning(DoubtKind::BorrowedValue, Some(warning(variable.name)));
             return;
         }
 
-        self.add_warning(DoubtKind::SelectingVariable, Some(warning));
+        self.add_warning(DoubtKind::SelectingVariable, Some(warning(first)));
         for (variable, block) in opaque {
             self.add_opaque(comparison, tofu, &variable, &block);
         }
