@@ -53,6 +53,7 @@ use crate::opentofu::agent::running::Run;
 use crate::opentofu::agent::secrets::check_hidden;
 use crate::opentofu::agent::{Agent, Client, Session};
 use crate::opentofu::state_resolution::caller::Caller;
+use crate::opentofu::state_resolution::command_line::CommandLine;
 use crate::opentofu::state_resolution::loader::Loaded;
 use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::resolver::Unit;
@@ -464,7 +465,8 @@ fn check_call(
         call.role,
         Role::Write { .. } | Role::Export(_) | Role::Probe
     );
-    if precedes_writes && (writes(unit, command) || command.creates_workspace()) {
+    let may_write = |reading: &CommandLine| writes(unit, reading) || reading.creates_workspace();
+    if precedes_writes && command.readings().iter().any(may_write) {
         overridden::check(agent.session(&unit.loaded).providers())?;
     }
 

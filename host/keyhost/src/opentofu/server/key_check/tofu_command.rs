@@ -239,8 +239,11 @@ impl KeyProviders<'_> {
             return Ok(());
         };
 
-        let command = CommandLine::of_tofu(&Environment::current());
-        if command.stores_data() || command.creates_workspace() {
+        let may_write = CommandLine::of_tofu(&Environment::current())
+            .readings()
+            .iter()
+            .any(|reading| reading.stores_data() || reading.creates_workspace());
+        if may_write {
             return Err(error);
         }
         Ok(())
