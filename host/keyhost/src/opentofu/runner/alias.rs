@@ -99,15 +99,20 @@ fn probe(comparison: &Comparison<'_>, module: &Path, address: &Address) -> Optio
     else {
         return None;
     };
-    match providers.shared_provider_key(address, &plan.metadata) {
+    let decrypt = || providers.shared_provider_key(address, &plan.metadata);
+    match decrypt() {
         Ok(_) => Some(true),
         // A policy may require the context, which the plan lacks.
         Err(Error::Native {
             cause: AccessDenied(_),
             ..
         }) if providers.config.has_value(address, "encryption_context") => None,
-        // The failure points to another key only if keyhost can use its own key at all.
-        Err(_) => providers.new_key(address).is_ok().then_some(false),
+        // The failure points to another key only if keyhost can use its own key at all. KMS may have
+        // been unavailable until it showed that, so a second attempt decides.
+        Err(_) => {
+            providers.new_key(address).ok()?;
+            Some(decrypt().is_ok())
+        }
     }
 }
 
