@@ -7,7 +7,8 @@
 //! The other predicates are narrower, and each serves one check or optimization. A *unit* is one
 //! state with its configuration.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -62,9 +63,11 @@ pub struct Invocation {
 impl Invocation {
     /// Classifies a program and its arguments.
     pub fn new(command: &[OsString]) -> Self {
-        let arguments = command.iter().skip(1).filter_map(|word| word.to_str());
+        // Bytes that are not UTF-8 are replaced, as when the agent reads the running `tofu`'s
+        // arguments.
+        let arguments = command.iter().skip(1).map(|word| word.to_string_lossy());
         let environment = Environment::current();
-        let line = CommandLine::new(arguments.map(str::to_owned).collect(), &environment);
+        let line = CommandLine::new(arguments.map(String::from).collect(), &environment);
 
         // Unlike `Self::is_tofu`, this is also true for a subcommand that needs no key.
         let has_tofu_program = command
@@ -92,11 +95,13 @@ impl Invocation {
                 .find_map(|word| Some(word.strip_prefix("-chdir=")?.to_owned()))
         };
         // A wrapper may create the directory, or start `tofu` somewhere else.
-        let directory = directory.filter(|path| mode != Mode::Wrapper || Path::new(path).is_dir());
+        let directory = directory
+            .map(|path| exact_directory(command, &path))
+            .filter(|path| mode != Mode::Wrapper || path.is_dir());
 
         Self {
             mode,
-            directory: directory.unwrap_or_default().into(),
+            directory: directory.unwrap_or_default(),
             saves_plan: line.has("out"),
             is_plan: matches!(line.words()[..], ["plan", ..] | ["run", "plan", ..]),
             is_terragrunt: program == Some("terragrunt"),
@@ -280,6 +285,17 @@ impl Invocation {
             _ => true,
         }
     }
+}
+
+/// The value of `-chdir` that was parsed as `text`, with its original bytes if they are not UTF-8.
+fn exact_directory(command: &[OsString], text: &str) -> PathBuf {
+    command
+        .iter()
+        .filter_map(|word| word.as_bytes().strip_prefix(b"-chdir="))
+        .map(OsStr::from_bytes)
+        .find(|path| path.to_string_lossy() == text)
+        .unwrap_or(text.as_ref())
+        .into()
 }
 
 /// The mode that serves every version of `tofu`. OpenTofu 1.13 has a new parser, so a command can
