@@ -429,7 +429,7 @@ impl<'a> Terragrunt<'a> {
 
     fn error(&self, finished: &Finished, summary: &'static str) -> Error {
         // keyhost needs Terragrunt 1.0, but spends a process on that check only after a failure.
-        if let Some(line) = outdated_version() {
+        if let Some(line) = self.outdated_version() {
             return TofuError::OldTerragrunt(line).into();
         }
 
@@ -439,6 +439,18 @@ impl<'a> Terragrunt<'a> {
             }
             error => error.into(),
         }
+    }
+
+    /// The output of `terragrunt --version`, if it names a release before 1.0. It runs in this
+    /// directory, for which a version manager may select its own release.
+    fn outdated_version(&self) -> Option<String> {
+        let mut command = command::terragrunt(self.runner.agent().environment(), &self.directory);
+        let finished = process::run(command.arg("--version"), Stdio::piped()).ok()?;
+        let output = String::from_utf8_lossy(&finished.stdout);
+        let line = output.trim();
+
+        let (major, _) = messages::version(line, "terragrunt version ")?;
+        (major == 0).then(|| sanitize(line))
     }
 }
 
@@ -456,17 +468,6 @@ fn restore_markers(markers: &[PathBuf]) -> Result<()> {
         })?;
     }
     Ok(())
-}
-
-/// The output of `terragrunt --version`, if it names a release before 1.0.
-fn outdated_version() -> Option<String> {
-    let finished =
-        process::run(Command::new("terragrunt").arg("--version"), Stdio::piped()).ok()?;
-    let output = String::from_utf8_lossy(&finished.stdout);
-    let line = output.trim();
-
-    let (major, _) = messages::version(line, "terragrunt version ")?;
-    (major == 0).then(|| sanitize(line))
 }
 
 /// Parses the JSON value that ends the output. `run_cmd` and hooks can print lines before it.
