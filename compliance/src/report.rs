@@ -22,6 +22,7 @@ use keyhost_config::components::Signer;
 use keyhost_secrets::message::shell_word;
 
 use crate::check::{Gap, Judgement, Note, Outcome};
+use crate::finding::TIMEOUT;
 use crate::suites;
 
 /// The result of [`Harness::test`](crate::Harness::test). It displays as the text report.
@@ -197,6 +198,9 @@ impl Verdict {
     pub(crate) fn allow_gaps(&mut self, ignores_required_attribute: bool) {
         for Judgement { check, outcome, .. } in self.result.iter_mut().flatten() {
             match (check.gap, &mut *outcome) {
+                // A timeout replaces the findings of the running check, and no case would prevent it.
+                (_, Outcome::Failed(findings))
+                    if findings.iter().any(|finding| finding.actual == TIMEOUT) => {}
                 (Some(Gap::MissingCase), Outcome::Failed(findings) | Outcome::Warned(findings)) => {
                     // Such a check has a single finding, which names the case that it wants.
                     if let [missing] = &findings[..] {

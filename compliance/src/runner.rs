@@ -7,6 +7,7 @@ use keyhost_secrets::message::{Explain, Message, message};
 use crate::case::{Cases, Declaration};
 use crate::check::{Check, Finding, Judgement, MAXIMUM_FINDINGS, Note, Outcome, Requirement};
 use crate::context::Context;
+use crate::finding::TIMEOUT;
 use crate::subject::Subject;
 use crate::suites;
 use crate::untrusted::shown;
@@ -148,7 +149,7 @@ fn outcome(check: &Check, context: &Context<'_>) -> Outcome {
     let result = (check.run)(context);
     if context.has_timed_out() {
         let expected = format!("all checks within {:?}", context.options.time);
-        let timeout = Finding::new("the component", expected, "a timeout");
+        let timeout = Finding::new("the component", expected, TIMEOUT);
         return Outcome::Failed(vec![timeout]);
     }
 
