@@ -210,7 +210,7 @@ impl Harness {
         let mock = harness.mock.take();
         if mock.is_some()
             && pinned.grants.contains(&Grant::Network)
-            && (!pinned.has_other_groups || harness.needs_mock(&copy.path))
+            && (!pinned.has_other_groups || harness.needs_mock(copy))
         {
             harness.mock = mock;
         }
@@ -220,8 +220,12 @@ impl Harness {
     /// Whether the component imports HTTP, and has no examples that can stand in for its service. A
     /// run without checks finds that out by loading it. This harness must have no mock, or the
     /// answer is always no.
-    fn needs_mock(&self, path: &Path) -> bool {
-        self.clone().with_checks(Vec::new()).test(path).needs_mock
+    fn needs_mock(&self, copy: &LocalCopy<'_>) -> bool {
+        let block = copy.block;
+        self.clone()
+            .with_checks(Vec::new())
+            .test_as(&copy.path, block.name(), block.config.sha256)
+            .needs_mock
     }
 
     fn test_copy(&self, pinned: &Pinned, copy: &LocalCopy<'_>) -> Report {
