@@ -161,8 +161,9 @@ impl Harness {
         mut all: Vec<LocalCopy<'a>>,
         limits: &Limits,
     ) -> Vec<LocalCopy<'a>> {
-        // Copies with cases come first, so that one without is tested only if none has any. Among
-        // those, published ones come first, because `for_blocks` tests them more strictly.
+        // Copies with cases come first, so that one without is tested only if none has any. That
+        // lets an operator's copy supply the cases of a component that was published without any.
+        // Among those, published ones come first, because `for_blocks` tests them more strictly.
         all.sort_by_cached_key(|copy| (!copy.has_cases(), !copy.is_published()));
 
         let mut has_kept_one = false;
