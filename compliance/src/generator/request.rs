@@ -180,12 +180,9 @@ impl ObservedRequest {
         kept.count() >= self.each_segment().filter(|own| *own == segment).count()
     }
 
-    /// Whether a value is a segment of the URL, is in the URL and has a `/`, or is the whole of a
-    /// part, even of the expected key ID.
+    /// Whether a value is in the URL, or is the whole of a part, even of the expected key ID.
     pub(crate) fn has(&self, value: &str) -> bool {
-        let is_segment = self.segments().contains(value);
-        let spans_segments = value.contains('/') && self.url.contains(value);
-        is_segment || spans_segments || self.parts.iter().any(|(_, other)| other == value)
+        self.times_in_url(value) > 0 || self.parts.iter().any(|(_, other)| other == value)
     }
 
     /// The first part that `new` adds to this request, and that may make existing data unreadable.
@@ -214,21 +211,23 @@ impl ObservedRequest {
     }
 
     fn times_sent(&self, value: &str) -> usize {
-        // A value with one of these delimiters spans several segments.
-        let in_url = if value.contains(['/', ':']) {
-            self.url.matches(value).count()
-        } else {
-            self.each_segment()
-                .filter(|segment| *segment == value)
-                .count()
-        };
         let in_parts = self
             .parts
             .iter()
             .filter(|(name, sent)| *name != PartName::ExpectedKeyId && sent == value)
             .count();
 
-        in_url + in_parts
+        self.times_in_url(value) + in_parts
+    }
+
+    fn times_in_url(&self, value: &str) -> usize {
+        // A value with one of these delimiters spans several segments.
+        if value.contains(['/', ':']) {
+            return self.url.matches(value).count();
+        }
+        self.each_segment()
+            .filter(|segment| *segment == value)
+            .count()
     }
 
     /// Whether two KMS requests differ at most in their host and headers. Only the service knows

@@ -179,6 +179,14 @@ mod tests {
     }
 
     #[test]
+    fn a_value_with_a_colon_may_move_into_the_url() {
+        let old = request("a/decrypt", &[("key", "team:prod")]);
+        let loss = |url| Tolerance::default().loss(&old, &request(url, &[]));
+        assert_eq!(loss("a/team:prod/decrypt"), None);
+        assert!(loss("a/team:dev/decrypt").is_some());
+    }
+
+    #[test]
     fn a_new_header_is_a_loss_only_if_keys_are_wrapped_with_its_value() {
         let old = request("a/decrypt", &[]);
         let mut new = request("a/decrypt", &[]);
