@@ -48,8 +48,9 @@ const RUNAWAY_COST: u64 = 100;
 /// How much of an error message is kept, in characters.
 const LONGEST_MESSAGE: usize = 1_000;
 
-/// The maximum number of the case file's hosts that a helper is asked about for each block.
-const MAXIMUM_HOSTS: usize = 3;
+/// How many of the case file's hosts a helper is asked about for each block. Beyond these, a host
+/// is added only for a new answer.
+const USUAL_HOSTS: usize = 3;
 
 /// The time between two rounds of [`Probe::outputs`], in seconds. It changes every part of a date
 /// and a time.
@@ -436,13 +437,18 @@ fn hosts_to_ask(cases: Option<&Cases>) -> Vec<String> {
     };
 
     // In alphabetical order, skip each host that has the same answer as the one before it.
-    let mut hosts: Vec<_> = case.answers.iter().collect();
-    hosts.dedup_by_key(|(_, answer)| **answer);
-    let mut hosts: Vec<_> = hosts
-        .into_iter()
-        .take(MAXIMUM_HOSTS)
-        .map(|(host, _)| host.clone())
-        .collect();
+    let mut candidates: Vec<_> = case.answers.iter().collect();
+    candidates.dedup_by_key(|(_, answer)| **answer);
+
+    // An attribute may matter for only one kind of answer, so each kind needs a host.
+    let mut hosts = Vec::new();
+    let mut answers = Vec::new();
+    for (host, answer) in candidates {
+        if hosts.len() < USUAL_HOSTS || !answers.contains(answer) {
+            hosts.push(host.clone());
+            answers.push(*answer);
+        }
+    }
 
     if hosts.is_empty() {
         hosts.push("example.com".to_owned());
@@ -510,4 +516,19 @@ fn run_lease(call: &Call<'_>) -> Result<Response, Refusal> {
 
     let closed = call.tolerate(call.run(|| component.close(&lease.private)))?;
     Ok(call.response(&format!("{results}{closed:?}"), None))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Cases, hosts_to_ask};
+
+    #[test]
+    fn a_host_is_asked_for_each_kind_of_answer() {
+        let text = r#"
+            version = 2
+            helper.answers = { a = "fetched", b = "unknown", c = "fetched", d = "stored", e = "stored" }
+        "#;
+        let cases = Cases::parse("cases", text).expect("cases");
+        assert_eq!(hosts_to_ask(Some(&cases)), ["a", "b", "c", "d", "sub.a"]);
+    }
 }
