@@ -102,6 +102,11 @@ pub(crate) fn resembles_word(secret: &[u8]) -> bool {
     secret.len() <= FRAGMENT && secret.iter().all(|byte| matches!(byte, b'a'..=b'z' | b'_'))
 }
 
+/// Describes a match of a secret that [`resembles_word`]. `case` names what showed it.
+pub(crate) fn word_note(case: &str) -> String {
+    format!("{case} shows a secret that may be an ordinary word; give it a random value")
+}
+
 /// Whether `text` has all of `secret`, in a common encoding.
 pub(crate) fn contains_whole(text: &str, secret: &[u8]) -> bool {
     // No encoding is shorter than its input.

@@ -11,6 +11,7 @@
 //! [`variations`] makes a similar search in the case file's examples, with failing and altered
 //! responses. The checks here report its findings too.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 
@@ -122,8 +123,18 @@ fn find_leak(
     if context.uses_network() {
         // A match does not count in text that is public anyway, such as a plain attribute.
         let public = Public::new(settings, context.examples, &original.plain_outputs);
+        // A made-up secret such as `returned` may be a word of a constant message. If the component
+        // shows that word even without knowing the secret, a match is only a note.
+        let constant = LazyCell::new(|| call.constant_output(context, settings, channel));
+        let excuse = |secret: &[u8]| {
+            let is_constant = leak::resembles_word(secret) && public.is_leak(&constant, secret);
+            if is_constant {
+                context.note(&leak::word_note(name));
+            }
+            is_constant
+        };
         let search = |case: &str, seen: &Observation| {
-            let leak = seen.leak(context, &public, channel)?;
+            let leak = seen.leak(context, &public, channel, &excuse)?;
             Some(Finding::new(case, EXPECTED, leak))
         };
         // Errors are where credentials usually leak.
@@ -278,8 +289,9 @@ impl Call {
             // `variations` may have tried nothing.
             [&REJECTIONS[..], &OUTAGES].concat()
         } else if is_unclear || !varied.covers_main_block {
-            // `variations` found a secret that may be an ordinary word, or did not finish the main
-            // block. It tries the rejections (401 and 403) first, and leaves the outages for last.
+            // `variations` only notes a secret that may be an ordinary word, but it is a leak if the
+            // main block shows it during an outage. Or `variations` did not finish the main block:
+            // it tries the rejections (401 and 403) first, and leaves the outages for last.
             OUTAGES.to_vec()
         } else {
             // `variations` has tried every failure with an example of the main block.
@@ -294,6 +306,25 @@ impl Call {
                 .collect(),
             _ => Interruption::all(&outages, requests).collect(),
         }
+    }
+
+    /// What the call shows if it knows none of the secrets: the block has others, and no request
+    /// reaches the service.
+    fn constant_output(
+        &self,
+        context: &Context<'_>,
+        settings: &Settings,
+        channel: Channel,
+    ) -> String {
+        let settings = with_random_secrets(0, settings);
+        let outages = [&REJECTIONS[..], &OUTAGES].concat();
+        context
+            .until_timeout(Interruption::at(&outages, 0))
+            .flat_map(|failure| {
+                self.observe(context, &settings, channel, failure.losing_requests())
+                    .output
+            })
+            .collect()
     }
 
     /// Whether the failing requests still reach the service.
@@ -447,18 +478,30 @@ impl Observation {
         is_open
     }
 
-    /// Describes the output that contains a secret or a credential.
-    fn leak(&self, context: &Context<'_>, public: &Public, channel: Channel) -> Option<String> {
-        self.leaked_secret(context, public, channel)
-            .or_else(|| self.leaked_credential(context, public))
+    /// Describes the output that contains a secret or a credential, unless `excuse` accepts that
+    /// value.
+    fn leak(
+        &self,
+        context: &Context<'_>,
+        public: &Public,
+        channel: Channel,
+        excuse: &dyn Fn(&[u8]) -> bool,
+    ) -> Option<String> {
+        self.leaked_secret(context, public, channel, excuse)
+            .or_else(|| self.leaked_credential(context, public, excuse))
     }
 
     /// Only a whole credential counts, because a part of it may be a public ID.
-    fn leaked_credential(&self, context: &Context<'_>, public: &Public) -> Option<String> {
+    fn leaked_credential(
+        &self,
+        context: &Context<'_>,
+        public: &Public,
+        excuse: &dyn Fn(&[u8]) -> bool,
+    ) -> Option<String> {
         let is_in = |text: &str| {
             context
                 .until_timeout(&self.credentials)
-                .any(|credential| public.is_whole_leak(text, credential))
+                .any(|credential| public.is_whole_leak(text, credential) && !excuse(credential))
         };
 
         if self.metadata.as_deref().is_some_and(is_in) {
@@ -476,11 +519,12 @@ impl Observation {
         context: &Context<'_>,
         public: &Public,
         channel: Channel,
+        excuse: &dyn Fn(&[u8]) -> bool,
     ) -> Option<String> {
         let text = self.output.concat();
         let secret = context
             .until_timeout(&self.secrets)
-            .find(|secret| public.is_leak(&text, secret))?;
+            .find(|secret| public.is_leak(&text, secret) && !excuse(secret))?;
 
         if let Some(metadata) = &self.metadata
             && public.is_leak(metadata, secret)
@@ -494,6 +538,7 @@ impl Observation {
             .find(|(_, value)| public.is_leak(&value.to_string(), secret));
         Some(match output {
             Some((name, _)) if channel == Channel::Results => leak::in_output(name),
+            _ if leak::resembles_word(secret) => leak::word_note("output that"),
             _ => "output that contains a secret".to_owned(),
         })
     }

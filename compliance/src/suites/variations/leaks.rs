@@ -39,10 +39,7 @@ fn search_for_secrets(original: &Original<'_>, run: &Run, case: &str, results: &
                 ));
             } else if leak::resembles_word(secret) {
                 leaks.has_unclear_match = true;
-                leaks.notes.insert(format!(
-                    "{} shows a secret that may be an ordinary word; give it a random value",
-                    original.name()
-                ));
+                leaks.notes.insert(leak::word_note(&original.name()));
             } else {
                 let finding = Finding::new(case, "no secret", &leak);
                 leaks.findings.entry(leak.clone()).or_insert(finding);

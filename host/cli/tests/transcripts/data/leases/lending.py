@@ -1,4 +1,7 @@
-"""Serves tokens and leases at /ACTION/ID/NAMESPACE. With a file `exclusive`, it lends one at a time."""
+"""Serves tokens and leases at /ACTION/ID/NAMESPACE.
+
+With a file `exclusive`, it lends one at a time. With a file `next_id`, it issues the ID in that file.
+"""
 
 import json
 import secrets
@@ -12,7 +15,8 @@ leases = set()
 class Handler(BaseHTTPRequestHandler):
     def do_GET(self):
         _, action, name, namespace = self.path.split("/")
-        lease, status = (name if action in ("renew", "close") else secrets.token_hex(16), namespace), 200
+        new_id = Path("next_id").read_text().strip() if Path("next_id").exists() else secrets.token_hex(16)
+        lease, status = (name if action in ("renew", "close") else new_id, namespace), 200
         if namespace == "missing" or (action == "renew" and lease not in leases):
             status = 404
         elif action == "renew" and namespace == "unrenewable":
