@@ -187,14 +187,14 @@ fn closed_is_closed(context: &Context<'_>) -> CheckResult {
     let can_revoke = !context
         .declared()
         .is_some_and(|declared| declared.no_revocation);
-    // A closed lease is *revived* if its renewal succeeds or traps. A simulated service does not
-    // remember a revocation, so only a mock could show whether a success is the component's fault.
+    // A simulated service does not remember a revocation. So if a closed lease can be renewed, only
+    // a mock could show whether that is the component's fault.
     let needs_mock = can_revoke
         && is_simulated(context)?
         && leases(context)?
             .iter()
             .flat_map(|block| &block.cycles)
-            .any(|cycle| cycle.revived.is_some());
+            .any(|cycle| matches!(cycle.revived, Some(Ok(_))));
 
     let (findings, summary) = each_cycle(context, Cycles::All, |_, cycle| {
         // `ephemeral/closes` reports a failure.
@@ -213,11 +213,13 @@ fn closed_is_closed(context: &Context<'_>) -> CheckResult {
             return Some(Finding::new("the store", "no records of the lease", actual));
         }
 
-        if !can_revoke || needs_mock {
+        // The service can explain a renewal that succeeds, but not a trap or an exceeded limit.
+        let revived = cycle.revived.as_ref()?;
+        if revived.is_ok() && (!can_revoke || needs_mock) {
             return None;
         }
         let case = format!("renewing after {}", closing(cycle));
-        not_refused(&case, cycle.revived.as_ref()?)
+        not_refused(&case, revived)
     })?;
 
     if needs_mock && findings.is_empty() {

@@ -34,7 +34,9 @@ impl EphemeralResource for Faulty {
 
     fn renew(private: &str, now: u64) -> Result<Lease, String> {
         let (mut client, id) = parse(private)?;
-        open_bucket()?.get(&id)?.ok_or("the lease is closed")?;
+        let record = open_bucket()?.get(&id)?;
+        assert!(record.is_some() || client.fault != "traps_when_closed");
+        record.ok_or("the lease is closed")?;
         let mut response = client.call("renew", &id)?;
         match client.fault.as_str() {
             "drops_namespace" => client.namespace.clear(),
