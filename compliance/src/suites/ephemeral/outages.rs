@@ -120,6 +120,8 @@ fn interrupted_openings(context: &Context<'_>) -> Result<Vec<Finding>, Skip> {
             context.note(&format!(
                 "{case}: no request undoes the earlier ones, so a login may stay open"
             ));
+            // Each further attempt could leave another login open on the mock. So the later
+            // requests are not tried here, and a trap after their failure shows only in an example.
             break;
         }
     }
