@@ -65,6 +65,8 @@ pub(crate) struct ObservedRequest {
     pub(crate) wrap_fields: Vec<(String, String)>,
     /// The encoding and the field in which a KMS returns the key, in words.
     pub(crate) key_in_response: String,
+    /// Whether a digest stands for a long URL or part of a network component's request.
+    pub(crate) is_abridged: bool,
 }
 
 /// Compares only the request itself. The other fields tell the checks where its values came from,
@@ -110,6 +112,7 @@ impl ObservedRequest {
         Self {
             url,
             key_in_response: key_in_response(service),
+            is_abridged: false,
             parts,
             stored: values.chain(stored.version).collect(),
             integers,
@@ -133,9 +136,12 @@ impl ObservedRequest {
             return;
         }
 
-        let bounded = |bytes: &[u8]| match bytes.len() {
-            ..=LONGEST_PART => String::from_utf8_lossy(bytes).into_owned(),
-            _ => Digest::of(bytes).to_string(),
+        let mut bounded = |bytes: &[u8]| {
+            if bytes.len() <= LONGEST_PART {
+                return String::from_utf8_lossy(bytes).into_owned();
+            }
+            self.is_abridged = true;
+            Digest::of(bytes).to_string()
         };
 
         let separator = if self.url.is_empty() { "" } else { " " };

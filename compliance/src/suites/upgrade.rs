@@ -21,10 +21,12 @@ mod requests;
 mod rollback;
 mod samples;
 
+use serde_json::Value;
+
 use super::properties::{Generated, blocks_for_salts, example_exchange};
 use crate::check::{Check, CheckResult, Finding, Requirement, completed, not_applicable};
 use crate::context::{Context, Previous};
-use crate::generator::{Budget, KeySource, Probe, Salt, TrialBlock, Written};
+use crate::generator::{Budget, KeySource, ObservedRequest, Probe, Salt, TrialBlock, Written};
 use crate::skip::Skip;
 use crate::subject::Kind;
 use requests::Tolerance;
@@ -170,6 +172,8 @@ struct Releases<'a> {
     old: &'a Probe<'a>,
     new: &'a Probe<'a>,
     tolerance: Tolerance,
+    /// The main block, once `tolerance` has accepted the changes of its request.
+    accepted_block: Option<TrialBlock>,
     /// For a network component, metadata that the old release wrote with the test server.
     sample: Option<String>,
 }
@@ -189,6 +193,7 @@ impl<'a> Releases<'a> {
             old,
             new,
             tolerance: Tolerance::new(generated.as_ref()),
+            accepted_block: None,
             sample,
         }
     }
@@ -200,13 +205,47 @@ impl<'a> Releases<'a> {
             return;
         }
 
-        let before = self.old.read(main, self.sample.as_deref());
-        let after = self.new.read(main, self.sample.as_deref());
-        if let Ok(KeySource::ObservedRequest(before)) = before
-            && let Ok(KeySource::ObservedRequest(after)) = after
-        {
+        if let Some((before, after)) = self.sample_requests(main) {
             self.tolerance.accept(&before, &after);
+            self.accepted_block = Some(main.clone());
         }
+    }
+
+    /// The requests with which the old and the new release of a network component read the sample.
+    /// `None` if either rejects the block.
+    fn sample_requests(&self, block: &TrialBlock) -> Option<(ObservedRequest, ObservedRequest)> {
+        let request = |release: &Probe<'_>| {
+            release.check(block).ok()?;
+            match release.read(block, self.sample.as_deref()).ok()? {
+                KeySource::ObservedRequest(request) => Some(request),
+                KeySource::Recipe(_) => None,
+            }
+        };
+        Some((request(self.old)?, request(self.new)?))
+    }
+
+    /// Describes a value of the block that the new release edits inside an accepted part of its
+    /// request, which `tolerance` does not look into.
+    fn edited_value(&self, block: &TrialBlock) -> Option<String> {
+        let main = self.accepted_block.as_ref()?;
+
+        let edited = block
+            .differences(main, &self.old.attributes)
+            .into_iter()
+            .filter(|attribute| !attribute.kind.is_hidden())
+            .find(|attribute| {
+                let main_value = main.value(attribute).and_then(Value::as_str);
+                let Some(Value::String(value)) = block.value(attribute) else {
+                    return false;
+                };
+                requests::edits_value(main_value.unwrap_or_default(), value, |value| {
+                    self.sample_requests(&block.with(attribute, Some(&value.into())))
+                })
+            })?;
+        Some(format!(
+            "the request changes the value of `{}`",
+            edited.name
+        ))
     }
 
     /// The comparison in which the new release writes, and the old one reads.
@@ -254,7 +293,8 @@ impl<'a> Releases<'a> {
             (old, Ok(new)) if *old == new => Comparison::Same,
             (_, Err(refusal)) => Comparison::Lost(refusal.to_string()),
             (KeySource::ObservedRequest(old), Ok(KeySource::ObservedRequest(new))) => {
-                match self.tolerance.loss(old, &new) {
+                let loss = self.tolerance.loss(old, &new);
+                match loss.or_else(|| self.edited_value(block)) {
                     Some(loss) => Comparison::Lost(loss),
                     None => Comparison::Moved(old.difference(&new)),
                 }
