@@ -396,7 +396,7 @@ impl<'a> Releases<'a> {
             // The new release may reject a block, such as one with a hash that it drops, if the
             // data is readable once the user has corrected it. The main block stands for the
             // corrected one. If it selects another key even in the old release, `compare` finds no
-            // loss.
+            // loss, and `note_unknown_correction` reports that.
             if matches!(comparison, Comparison::Rejected(_))
                 && let Comparison::Lost(loss) = self.compare(&generated.main.block, &written)
             {
@@ -410,6 +410,7 @@ impl<'a> Releases<'a> {
 
         let results: Vec<_> = results.into_iter().flatten().collect();
         note_first_differences(context, generated, &results);
+        self.note_unknown_correction(context, generated, &results);
 
         let mut failures = Vec::new();
         let mut count = 0;
@@ -440,6 +441,36 @@ impl<'a> Releases<'a> {
         Compared {
             findings: findings.collect(),
             count,
+        }
+    }
+
+    /// Notes the first rejected block whose data even the old release cannot read under the main
+    /// block, as with `context = "STATE"`. That is no finding, because a correction that the suite
+    /// cannot guess may read it, such as a renamed attribute.
+    fn note_unknown_correction(
+        &self,
+        context: &Context<'_>,
+        generated: &Generated<'_>,
+        results: &[(&TrialBlock, Comparison)],
+    ) {
+        // If a block differs in several attributes, an accepted one may be what selects the key.
+        let main = &generated.main.block;
+        let rejected = results.iter().filter(|(block, comparison)| {
+            matches!(comparison, Comparison::Rejected(_))
+                && block.differences(main, &self.old.attributes).len() == 1
+        });
+        let unreadable = Budget::new(self.old, EXTRA_BUDGET).map(rejected, |(block, _)| {
+            let response = self.old.run(block).ok()?;
+            let Written { metadata, key } = self.old_data(block, response.written.as_ref())?;
+            let read = self.old.read(main, metadata.as_deref());
+            (read.ok() != Some(key)).then_some(*block)
+        });
+
+        if let Some(block) = unreadable.into_iter().flatten().next() {
+            let block = generated.describe(block);
+            context.note(&format!(
+                "not covered: whether a corrected block reads the data of {block}, which the new release rejects; the main block selects another key"
+            ));
         }
     }
 
