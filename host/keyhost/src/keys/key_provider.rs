@@ -176,7 +176,7 @@ impl<'a> KeyProviders<'a> {
     }
 
     /// A new key as from [`KeyProviders::new_key`], and the key of existing data if `purpose`
-    /// has its metadata.
+    /// has its metadata. That one comes from [`KeyProviders::decryption_key`].
     ///
     /// # Errors
     /// [`Error`] if either key is unavailable.
@@ -268,13 +268,16 @@ impl<'a> KeyProviders<'a> {
             return Err(Error::PublicKeys(forgeable.clone()));
         }
 
+        // If this process is the agent, it hands the key to a client. A cheap derivation is a
+        // weakness, so `Strength::Required` takes the place of `check_cost`.
         let evaluation = self.evaluate_stored(&chain, stored, Strength::Required)?;
-        // If this process is the agent, it hands the key to a client.
         self.derive_for_other_program(address, evaluation)
     }
 
-    /// As [`KeyProviders::decryption_key`], for a key that another program will receive. Refuses a
-    /// key that would make guessing the passphrase cheap, alone or together with an earlier key.
+    /// The key of existing data, for another program. Refuses a key that would make guessing the
+    /// passphrase cheap, alone or together with an earlier key.
+    ///
+    /// Unlike [`KeyProviders::decryption_key`], this tries the provider if a recovery identity fails.
     ///
     /// # Errors
     /// [`Error::Metadata`] if the key is refused.
@@ -381,7 +384,8 @@ impl<'a> KeyProviders<'a> {
 
     /// Whether a provider's only possible use is as a member of a team key: the configuration has a
     /// team key, but the provider is otherwise unused and has no team key in its chain. Its secrets
-    /// may belong to another member, so this user need not have them.
+    /// may belong to another member, so this user need not have them. If the providers in use
+    /// cannot be determined, it returns `false`, so that the provider gets no such exemption.
     #[doc(hidden)]
     pub fn is_only_member(&self, address: &Address) -> bool {
         self.config

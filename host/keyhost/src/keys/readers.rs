@@ -54,8 +54,9 @@ pub struct Readers {
     pub(crate) team_providers: Vec<Trace>,
     /// For each of `recipients`, the metadata key of its provider, or [`TEAM`].
     ///
-    /// This list may be shorter: code that takes members from a key file appends them only to
-    /// `recipients`, and they count as [`TEAM`]. Removing or reordering `recipients` is not safe.
+    /// This list may be shorter: `status` and `reader_changes` append a team's members only to
+    /// `recipients`, and those count as [`TEAM`]. Nothing stops a caller from removing or reordering
+    /// `recipients`, but the providers would then be wrong.
     #[serde(skip)]
     pub(crate) providers: Vec<String>,
     /// Whether labels name each recipient's provider, because there are several.
@@ -63,7 +64,8 @@ pub struct Readers {
     pub(crate) names_providers: bool,
 }
 
-/// Compares the public keys and the generation, but neither `providers` nor `team_providers`.
+/// Compares the public keys and the generation, but neither `providers` nor `team_providers`. To
+/// find out whether access has changed, use [`Readers::differs_from`].
 impl PartialEq for Readers {
     fn eq(&self, other: &Self) -> bool {
         self.recipients == other.recipients
@@ -136,22 +138,27 @@ impl Readers {
         self.by_provider().map(|(provider, _)| provider).collect()
     }
 
-    /// Returns the members and recovery keys, and then the recipients of `age` providers. Neither
-    /// part has a generation. One key can have both, as when `xor` combines a team key with `age`.
-    pub(crate) fn split_team(&self) -> (Self, Self) {
-        let mut team = Self::default();
-        let mut others = Self::default();
-        team.recovery.clone_from(&self.recovery);
-
-        for (provider, recipient) in self.by_provider() {
-            let part = if provider == TEAM {
-                &mut team
-            } else {
-                &mut others
-            };
-            part.extend(provider, [recipient.clone()]);
+    /// The members and recovery keys, without the generation.
+    pub(crate) fn team_part(&self) -> Self {
+        Self {
+            recovery: self.recovery.clone(),
+            ..self.recipients_where(|provider| provider == TEAM)
         }
-        (team, others)
+    }
+
+    /// The recipients of `age` providers. A team key has some if `xor` combines it with `age`.
+    pub(crate) fn age_part(&self) -> Self {
+        self.recipients_where(|provider| provider != TEAM)
+    }
+
+    fn recipients_where(&self, is_wanted: impl Fn(&str) -> bool) -> Self {
+        let mut part = Self::default();
+        for (provider, recipient) in self.by_provider() {
+            if is_wanted(provider) {
+                part.extend(provider, [recipient.clone()]);
+            }
+        }
+        part
     }
 
     /// Describes the members and recovery keys of a team key that `listed` lacks, although it has
@@ -161,9 +168,7 @@ impl Readers {
             return Vec::new();
         }
 
-        let (team, _) = self.split_team();
-        let (listed_team, _) = listed.split_team();
-        let mut labels = team.without(&listed_team).labels();
+        let mut labels = self.team_part().without(&listed.team_part()).labels();
         labels.extend(Trace::unlisted(
             &self.team_providers,
             &listed.team_providers,
@@ -171,10 +176,8 @@ impl Readers {
         labels
     }
 
-    /// Adds the recipients of the `age` providers in `other`.
-    pub(crate) fn with_providers_of(mut self, other: &Self) -> Self {
-        let (_, outside_team) = other.split_team();
-        for (provider, recipient) in outside_team.by_provider() {
+    pub(crate) fn with_age_recipients_of(mut self, other: &Self) -> Self {
+        for (provider, recipient) in other.age_part().by_provider() {
             self.extend(provider, [recipient.clone()]);
         }
         self
@@ -188,6 +191,7 @@ impl Readers {
         let theirs = other.provider_keys();
         // Providers that only one side has are paired, so that a new name alone changes nothing.
         // The metadata does not record renames, so several are paired in alphabetical order.
+        // `TEAM` is paired too, so a recipient who becomes a member is the same reader.
         let renamed: BTreeMap<_, _> = ours
             .difference(&theirs)
             .zip(theirs.difference(&ours))
@@ -264,14 +268,12 @@ impl Readers {
     /// Whether `new` is known to have different readers. Older metadata records only how many age
     /// keys it has, so those are compared by count.
     pub fn differs_from(&self, new: &Self) -> bool {
-        // Whoever joins a team can read all data of its current generation, and whoever leaves
-        // starts a new one. So the generations are compared, and not the members.
+        // A new member can read all data of the current generation. A new recovery key and any
+        // removal start another one. So the generations are compared, and not those keys.
         if let Some(old) = self.generation
             && let Some(current) = new.generation
         {
-            let (_, old_others) = self.split_team();
-            let (_, new_others) = new.split_team();
-            return old != current || old_others.differs_from(&new_others);
+            return old != current || self.age_part().differs_from(&new.age_part());
         }
 
         let removed = self.without(new);
@@ -309,9 +311,7 @@ impl Readers {
             return self.changes(new);
         }
 
-        let (_, before) = self.split_team();
-        let (_, after) = new.split_team();
-        before.changes(&after)
+        self.age_part().changes(&new.age_part())
     }
 }
 

@@ -8,6 +8,7 @@
 //! |---|---|---|
 //! | A provider's address or alias | Its metadata, *bare* | OpenTofu's built-in provider |
 //! | The same, for another program | That program's metadata, wrapped | That program |
+//! | The same, if that program is keyhost | Its providers' metadata, wrapped | That keyhost |
 //! | A *method key*, `….external.keyhost_METHOD` | All providers' metadata, wrapped | The agent |
 //! | `COMMON_KEY`, `….external.keyhost` | The same | The agent, after a method is renamed |
 //!
@@ -104,7 +105,8 @@ pub fn unwrap(stored: StoredMetadata) -> (StoredMetadata, Wrapping) {
 
     if wrapping.keyhost.len() == MAXIMUM_WRAPPED_ENTRIES {
         // No legitimate file has this many entries, so forget the layout, or a rewrite would keep
-        // them all. `with_external` adds the configured `external` providers again.
+        // them all. `with_external` adds the configured `external` providers again. The queries
+        // below then see an empty layout, so only `is_altered` shows that something is wrong.
         wrapping = Wrapping {
             is_altered: true,
             ..Wrapping::default()
@@ -182,26 +184,25 @@ impl Wrapping {
     }
 
     /// Returns `false` if other clients can find the metadata of `provider`, but the agent cannot.
-    /// `agent_key` is the method key of the method that decrypted the file.
+    /// The file then counts as altered, and needs a rewrite. `agent_key` is the method key of the
+    /// method that decrypted the file.
     ///
     /// Whoever can write the file could cause that, by altering only the agent's entry. So can
     /// renaming the method.
     pub(crate) fn agent_finds_metadata(&self, agent_key: &str, provider: &str) -> bool {
-        let has_bare_entry = self.bare.contains(provider);
-
-        // The agent's entry must have the provider's metadata if other clients have it.
+        let other_clients_find_it = self.bare.contains(provider);
         if let Some((_, keys)) = self.keyhost.iter().find(|(key, _)| key == agent_key) {
-            return keys.contains(provider) || !has_bare_entry;
+            return keys.contains(provider) || !other_clients_find_it;
         }
 
         // Something other than keyhost's metadata has taken the place of the agent's entry.
         let is_replaced = self.others.contains(agent_key) || self.bare.contains(agent_key);
-        if is_replaced && has_bare_entry {
+        if is_replaced && other_clients_find_it {
             return false;
         }
 
-        // Another method key shows that the method was renamed, and the agent then needs the copy
-        // under `COMMON_KEY`. A file with no method key, as OpenTofu's own providers write, passes.
+        // A file with no method key, as OpenTofu's own providers write, passes. One with another
+        // method's key shows a rename, after which the agent reads the copy under `COMMON_KEY`.
         let was_renamed = self.keyhost.iter().any(|(key, _)| is_method_key(key));
         let has_common_copy = self
             .keyhost
@@ -213,6 +214,7 @@ impl Wrapping {
     /// Returns the entries to store, so that every client finds the new metadata. OpenTofu's
     /// built-in providers read their entries as they are. A copy of all the metadata, wrapped in
     /// `external_data`, goes under `agent_key` and under each name that held such a copy before.
+    /// Any other old entry is dropped, unless `metadata` has its key.
     pub(crate) fn wrap(
         &self,
         mut metadata: StoredMetadata,

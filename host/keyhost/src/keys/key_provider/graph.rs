@@ -8,6 +8,8 @@
 //!   its inputs. Only stretching a passphrase, or the `choose_keys` grant, removes one.
 //! - Its [`Sources`], the secrets that it depends on. A component's key must depend on all of its
 //!   inputs, since the others may be public. `a XOR b XOR b`, for example, does not depend on `b`.
+//!   An XOR counts as cancelling a secret that both sides use, even through different derivations,
+//!   unless it is the only secret of both.
 //!
 //! Adding to the graph derives nothing. [`DerivationGraph::compute_key`] does that afterwards.
 
@@ -175,14 +177,14 @@ impl DerivationGraph {
         let key = self.add_recipe(recipe, &input_keys)[key.index()];
         let mut entry = self.entries[key.0].clone();
 
-        // Bytes that the component chose count as a separate secret, so that the key of a later
-        // component in the chain has to depend on them too.
+        // Bytes that the component chose may be a real secret, such as a key from a KMS. They count
+        // as a source, so that a later component in the chain cannot leave them out.
         if let Origin::Concealed(secret) = &entry.origin {
             // The key is those bytes, which may equal a secret that the graph already has.
             entry.sources = self.sources_of_secret(secret);
         } else if !recipe.concealed.is_empty() {
             // The graph does not trace which keys use such bytes, so it assumes that this one does.
-            // The new source is the entry that is added below, and so cancels no other.
+            // The new source is the entry that is added below. No key has it yet, so `xor` adds it.
             let chosen_bytes = Sources::one(self.entries.len());
             entry.sources = entry.sources.xor(&chosen_bytes);
         }
@@ -211,7 +213,9 @@ impl DerivationGraph {
     fn add_derived(&mut self, input: usize, kdf: &Kdf, salt_is_random: bool) -> KeyHandle {
         let entry = &self.entries[input];
         let inherited = match (&entry.origin, &entry.weakness) {
-            // PBKDF2 and Argon2id turn a passphrase into a proper key.
+            // PBKDF2 and Argon2id turn a passphrase into a proper key. Both fields are matched,
+            // because an XOR of a passphrase inherits that weakness, and `require_all_inputs` can
+            // give a passphrase another one. Stretching must not clear either.
             (Origin::Passphrase(..), Some(Weakness::Passphrase)) if kdf.algorithm.stretches() => {
                 None
             }
@@ -242,7 +246,8 @@ impl DerivationGraph {
         self.entries[key.0].weakness.clone()
     }
 
-    /// Returns a copy of `key` that is allowed to encrypt new data, even if `key` is weak.
+    /// Returns a copy of `key` that is allowed to encrypt new data, even if `key` is weak. A
+    /// passphrase still cannot serve as a key, because [`Computed::key`] refuses it.
     pub(crate) fn allow(&mut self, key: KeyHandle) -> KeyHandle {
         self.with_weakness(key, None)
     }
@@ -402,6 +407,7 @@ impl DerivationGraph {
             Origin::Passphrase(text, _) if kdf.algorithm.stretches() => text,
             _ => computed.key(password)?,
         };
+        // Unlike a weakness, this limit also applies to the keys of stored data.
         if password.len() < MINIMUM_LENGTH {
             return Err(KeyError::Password(password.len()));
         }

@@ -7,6 +7,8 @@
 //! An input that is missing from the selection is never compared, whereas a needless one only
 //! causes false alarms. So all attributes of a block count, unless [`naming_attributes`] knows its
 //! type, or the type declares an attribute to be a credential.
+//!
+//! The helpers that follow [`of`] also name the selected key in messages.
 
 mod advice;
 
@@ -66,7 +68,8 @@ pub(crate) const AWS_WEB_IDENTITY: &str = "assume_role_with_web_identity";
 /// The attributes that give an `aws_kms` block its own identity, and so fix its account.
 const AWS_IDENTITY: [&str; 3] = ["access_key", "assume_role", AWS_WEB_IDENTITY];
 
-/// Whether an environment variable may select any provider's key.
+/// Whether an environment variable may select any provider's key. AWS credentials count, because
+/// they choose the account in which an alias is looked up.
 pub(crate) fn is_setting(name: &str) -> bool {
     name.starts_with("AWS_")
         || OPENBAO
@@ -82,11 +85,12 @@ pub(crate) struct Selection<'a> {
     /// The settings that each block leaves to the environment.
     pub(crate) settings: Vec<(Address, &'static Setting)>,
     /// The `aws_kms` blocks whose key is an alias in the account that the environment selects.
+    /// For these, `tofu` is asked which key it finds, which covers the account and the region.
     pub(crate) aliases: Vec<Address>,
 }
 
-/// The inputs of these providers, and of those that they take keys from. A team key does not
-/// depend on its members.
+/// The inputs of these providers, and of those that they take keys from. A team key's members
+/// are not among those, because its key file names them, and not its block.
 pub(crate) fn of<'a>(providers: &KeyProviders<'a>, addresses: &[Address]) -> Selection<'a> {
     let config = providers.config;
     let all: BTreeSet<_> = addresses
@@ -191,8 +195,8 @@ fn is_alias(providers: &KeyProviders<'_>, address: &Address) -> bool {
         && plain_value(providers, address, "kms_key_id").is_some_and(is_alias)
 }
 
-/// The web identity of an `aws_kms` block, if it leaves the account to `AWS_ROLE_ARN`. The result
-/// may hold a token, so it must not be shown.
+/// The web identity of an `aws_kms` block, if it leaves the account to `AWS_ROLE_ARN`. It does not
+/// if `assume_role` goes on to another role. The result may hold a token, so it must not be shown.
 pub(crate) fn role_without_arn(providers: &KeyProviders<'_>, address: &Address) -> Option<Value> {
     if !sets(providers, address, AWS_WEB_IDENTITY) || sets(providers, address, "assume_role") {
         return None;

@@ -96,7 +96,7 @@ impl Drift {
                 team.file
                     .contents
                     .readers()
-                    .with_providers_of(&Readers::of(&new))
+                    .with_age_recipients_of(&Readers::of(&new))
             }
             None => Readers {
                 recovery: recovery::recipients(providers.config)?,
@@ -125,7 +125,8 @@ impl Drift {
             || !self.contexts.is_empty()
     }
 
-    /// Describes the differences, one in each line.
+    /// Describes the differences, one in each line. A generation that is newer than the key file
+    /// gets no line, although it counts for [`Self::is_outdated`].
     pub(crate) fn describe(&self) -> Vec<String> {
         [&self.settings[..], &self.describe_readers(), &self.contexts].concat()
     }
@@ -137,11 +138,10 @@ impl Drift {
         };
 
         let mut lines = Vec::new();
-        let (members, others) = self.stored.split_team();
-        let (configured_members, configured_others) = self.configured.split_team();
         // A stored generation with a higher number, or the current number and another ID, is not in
         // the key file. It gets no line, because the team key refuses to decrypt such data.
         if stored == current {
+            // Someone who was added on an unmerged branch is in the metadata, but not in the file.
             for reader in self.stored.unlisted(&self.configured) {
                 lines.push(TeamError::UnlistedReader(reader).to_string());
             }
@@ -152,12 +152,19 @@ impl Drift {
             ));
             // A new member can decrypt the state through the key file without being in its
             // metadata, so only members that are no longer configured matter.
-            for reader in members.without(&configured_members).labels() {
+            let removed = self
+                .stored
+                .team_part()
+                .without(&self.configured.team_part());
+            for reader in removed.labels() {
                 lines.push(format!("{reader} was removed, but can read it"));
             }
         }
 
-        lines.extend(describe_recipients(&others, &configured_others));
+        lines.extend(describe_recipients(
+            &self.stored.age_part(),
+            &self.configured.age_part(),
+        ));
         lines
     }
 }
@@ -169,6 +176,8 @@ impl KeyProviders<'_> {
     /// lacks the members who joined after the last write, although they could read the data.
     #[doc(hidden)]
     pub fn reader_changes(&self, before: &Readers, after: &Readers) -> Vec<String> {
+        // The team that wrote the data is the one whose current generation `after` has. Without
+        // such a key file, only the metadata is compared.
         let writing_team = [TargetName::State, TargetName::Plan]
             .iter()
             .filter_map(|name| Team::load(self, &self.blocks.team_of(name)?).ok())
@@ -187,10 +196,9 @@ impl KeyProviders<'_> {
 
         // The current members could already read the data, so none is reported as added.
         let mut could_read = before.clone();
-        let (members, _) = after.split_team();
         could_read
             .recipients
-            .extend(members.without(before).recipients);
+            .extend(after.team_part().without(before).recipients);
 
         let mut lines = could_read.changes(after);
         lines.extend(describe_unlisted_removals(contents, old_position, before));
@@ -231,13 +239,14 @@ fn new_metadata_with_recipients(
     stored: &Readers,
 ) -> Result<StoredMetadata> {
     let mut new = StoredMetadata::new();
-    let (_, outside_team) = stored.split_team();
+    let outside_team = stored.age_part();
     if outside_team.recipients.is_empty() {
         return Ok(new);
     }
 
     for block in providers.config.providers_behind(address) {
         let name = providers.config.metadata_key(&block)?;
+        // `providers` has the name of the metadata entry that lists each recipient.
         let had_recipients = outside_team.providers.iter().any(|key| key == name);
         if providers.blocks.is_age(&block) || had_recipients {
             new.extend(providers.provide(&block, &Purpose::Encrypt)?.metadata);

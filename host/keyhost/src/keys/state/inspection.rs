@@ -75,9 +75,9 @@ pub struct Parameters {
 /// the entry of a module's own `key_provider "external" "keyhost"` block.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum CommonEntry {
-    /// Show it as it is stored.
+    /// Show it as it is stored, as the JSON output does.
     Shown,
-    /// Treat it as a copy if there are recipients inside it, so that those can be listed.
+    /// Replace it by its contents if the file has any readers, so that the text output lists them.
     OpenedForRecipients,
 }
 
@@ -87,8 +87,8 @@ impl Inspection {
         Self::read(contents, CommonEntry::Shown)
     }
 
-    /// Like [`Inspection::of`], but if keyhost's `external` entry holds age recipients, it is
-    /// replaced by the entries inside it.
+    /// Like [`Inspection::of`], but if the metadata has age recipients or a team key, keyhost's
+    /// `external` entry is replaced by the entries inside it.
     pub fn with_recipients(contents: &Contents) -> Result<Self, EnvelopeError> {
         Self::read(contents, CommonEntry::OpenedForRecipients)
     }

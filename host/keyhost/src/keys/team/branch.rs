@@ -65,8 +65,8 @@ pub(crate) fn check(providers: &KeyProviders<'_>, address: &Address) -> Result<(
     Ok(())
 }
 
-/// What the checkout lacks for encrypting `module` with these providers. It is not cached, because
-/// the user may fetch while an agent runs.
+/// What the checkout lacks for encrypting `module`, for the first of these providers that lacks
+/// anything. It is not cached, because the user may fetch while an agent runs.
 pub(crate) fn outdated(
     providers: &KeyProviders<'_>,
     addresses: &[Address],
@@ -140,7 +140,8 @@ impl Checkout {
     /// means that the slower checks must run.
     fn is_current(&self, module: &Path) -> bool {
         // Git concatenates the files that exist, and the text is split at each key file's header.
-        // So configurations come first, where they form a part that fails to parse. The last path
+        // Text before the first header gives `None`, so the configurations come first. If no branch
+        // has any of the files, there are no parts, and the checkout is current. The last path
         // selects the worktree.
         let mut paths = self.nearer_configs(module);
         paths.extend(self.nearer_key_files(module));
@@ -157,10 +158,11 @@ impl Checkout {
     /// Reports a removal that the checkout lacks, or else a branch whose key file is unreadable.
     fn missing_removal(&self) -> Option<Outdated> {
         let own = &self.team.file.contents;
+        // There is one `Result` for each version. A branch that lacks the file has none.
         let versions = remote_versions::read_all(&self.path);
         let names = versions
             .iter()
-            .flatten()
+            .filter_map(|version| version.as_ref().ok())
             .find_map(|theirs| names_removed_only_by(theirs, own));
         let Some(names) = names else {
             return versions
@@ -199,7 +201,8 @@ impl Checkout {
             .find(|branch| self.version_on(branch).is_some_and(can_replace))
     }
 
-    /// Finds a file with which a default branch gives `module` another key.
+    /// Finds a file with which a default branch gives `module` another key. One such branch is
+    /// enough, whatever the others have.
     fn missing_nearer_file(&self, module: &Path) -> Option<Outdated> {
         let is_other_key = |text: &str| {
             parse_concatenated(text)

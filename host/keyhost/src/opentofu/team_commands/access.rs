@@ -54,14 +54,14 @@ pub use report::{AccessReport, Step};
 #[derive(Default)]
 pub struct Access {
     /// The key files that [`Access::search`] found.
-    found: BTreeSet<PathBuf>,
+    found_key_files: BTreeSet<PathBuf>,
     /// The `team` blocks, once for each state.
     teams: Vec<TeamUse>,
     /// The `age` and `recovery` blocks, once for each state.
-    lists: Vec<RecipientList>,
-    /// The other providers and methods that decrypt data, such as a passphrase or a KMS. Every
-    /// configuration that was examined has an entry, even if it is empty.
-    shared: BTreeMap<PathBuf, BTreeSet<String>>,
+    recipient_lists: Vec<RecipientList>,
+    /// The other providers and methods that decrypt data, such as a passphrase or a KMS, by
+    /// configuration. Every configuration that was examined has an entry, even if it is empty.
+    blocks_without_recipients: BTreeMap<PathBuf, BTreeSet<String>>,
     states: Vec<State>,
     limits: BTreeSet<String>,
     gaps: Vec<Message>,
@@ -83,7 +83,7 @@ struct RecipientList {
     name: String,
     keys: Vec<Recipient>,
     /// Whether `retire --remove-fallbacks` deletes the block.
-    is_obsolete: bool,
+    is_deleted_with_fallbacks: bool,
 }
 
 struct State {
@@ -183,11 +183,11 @@ impl Access {
             });
         }
 
-        // `other.found` is empty, because only `search` fills it.
+        // `other.found_key_files` is empty, because only `search` fills it.
         self.teams.extend(other.teams);
-        self.lists.extend(other.lists);
-        for (config, blocks) in other.shared {
-            self.add_shared(config, blocks);
+        self.recipient_lists.extend(other.recipient_lists);
+        for (config, blocks) in other.blocks_without_recipients {
+            self.add_blocks_without_recipients(config, blocks);
         }
         self.limits.extend(other.limits);
         self.gaps.extend(other.gaps);
@@ -197,7 +197,7 @@ impl Access {
     pub fn search(&mut self, inventory: &mut Inventory<'_>, top: &Path) {
         let lookup = inventory.lookup(top);
         let found = key_files::search(&lookup, top);
-        self.found.extend(found.key_files);
+        self.found_key_files.extend(found.key_files);
         self.gaps.extend(found.directory_errors);
         self.gaps.extend(found.key_file_errors);
         self.gaps.extend(incomplete_checkout(top));
@@ -209,6 +209,8 @@ impl Access {
             );
         }
 
+        // Such a module has no state here, and no `source` names it. It may be a root module with a
+        // local state, but just as well a child module that is used elsewhere.
         for module in find_unused_modules(top)
             .iter()
             .filter(|module| *module != top)
@@ -224,7 +226,7 @@ impl Access {
             return;
         }
         for path in &found.configs {
-            let is_examined = self.shared.contains_key(&identity(path));
+            let is_examined = self.blocks_without_recipients.contains_key(&identity(path));
             if !is_examined && let Err(error) = self.add_unused_config(inventory, path) {
                 self.gaps
                     .push(message!("cannot examine {}", shown(path), cause = error));
@@ -259,7 +261,8 @@ impl Access {
         let directory = directory_of(path);
         let agent = inventory.agent(&relative(&directory))?;
 
-        // The path comes from the lookup again, so that a file that another user owns is refused.
+        // The lookup's first candidate is the directory's own file. Taking the path from there
+        // refuses a file that another user owns.
         let candidates = agent.resolver.lookup.candidates(&directory);
         let Some(path) = candidates.into_iter().next() else {
             return Ok(());
@@ -296,10 +299,10 @@ impl Access {
         }
 
         match recovery::recipients(config) {
-            Ok(keys) => self.lists.push(RecipientList {
+            Ok(keys) => self.recipient_lists.push(RecipientList {
                 name: format!("the `recovery` block in {name}"),
                 keys,
-                is_obsolete: false,
+                is_deleted_with_fallbacks: false,
             }),
             Err(error) => self.gaps.push(message!("{name}: ", then = error)),
         }
@@ -335,13 +338,15 @@ impl Access {
                 ));
             }
 
-            self.lists.push(RecipientList {
+            self.recipient_lists.push(RecipientList {
                 name,
                 keys: recipients(providers, address)?
                     .into_iter()
                     .map(|key| key.description().clone())
                     .collect(),
-                is_obsolete: fallbacks::obsolete(providers)?.providers.contains(address),
+                is_deleted_with_fallbacks: fallbacks::obsolete(providers)?
+                    .providers
+                    .contains(address),
             });
         }
         Ok(())
@@ -376,7 +381,8 @@ impl Access {
             let (age, others): (Vec<_>, Vec<_>) =
                 chain.iter().partition(|address| blocks.is_age(address));
             if !age.is_empty() || matches!(named.method, Method::Unencrypted) {
-                // Encrypting for an `age` block takes only its public keys.
+                // Encrypting for an `age` block takes only its public keys. This limit is listed
+                // even if the chain has `others`, whose secrets a forger would need too.
                 let block = age.first().map_or(named.address, ToString::to_string);
                 self.limits.insert(format!(
                     "data for {block} in {name}, which anyone can forge"
@@ -388,12 +394,15 @@ impl Access {
             shared.extend(others.iter().map(ToString::to_string));
         }
 
-        self.add_shared(session.identity().to_owned(), shared);
+        self.add_blocks_without_recipients(session.identity().to_owned(), shared);
     }
 
     /// Keeps the blocks that are already known for `config`, because a variable or the workspace
     /// may select other ones for each of its states.
-    fn add_shared(&mut self, config: PathBuf, blocks: BTreeSet<String>) {
-        self.shared.entry(config).or_default().extend(blocks);
+    fn add_blocks_without_recipients(&mut self, config: PathBuf, blocks: BTreeSet<String>) {
+        self.blocks_without_recipients
+            .entry(config)
+            .or_default()
+            .extend(blocks);
     }
 }

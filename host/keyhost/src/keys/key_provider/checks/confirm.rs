@@ -16,36 +16,39 @@
 //! | A network component (`is_network`) | An input, or a token | Must recover the same key |
 //! | Any other, such as a KMS | A credential | Is never read |
 //!
-//! `derives_keys` is true for the first two rows.
+//! `derives_keys` is true for the first two rows. A *chain* is a provider and those whose keys are
+//! its input.
+//!
+//! A source is first read when a block that uses it is evaluated. `key_secrets` and its variants
+//! list only the secrets that have been read by then, and the given ones.
+
+mod verifier;
 
 use std::collections::BTreeSet;
+use std::mem;
 use std::sync::Arc;
-use std::{mem, path};
 
 use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
 use keyhost_config::target::TargetName;
-use keyhost_config::{Config, KeySecret, OtherValue};
+use keyhost_config::{KeySecret, OtherValue};
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::{Explain, message};
-use keyhost_secrets::secret::Secret;
-use keyhost_secrets::sha256::Digest;
-use serde::{Deserialize, Serialize};
-use zeroize::Zeroizing;
 
 use crate::error::{Error, Result};
 use crate::keys::callbacks::SecondRead;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::chain::{Chain, Strength};
 use crate::keys::key_provider::class::Class;
-use crate::keys::key_provider::metadata::{Purpose, StoredMetadata};
 use crate::keys::key_provider::output::Output;
 use crate::keys::key_provider::provider::WantedKey;
+use verifier::Verifier;
 
-/// Implements [`KeyProviders::confirm`]: confirms now whatever may encrypt later.
+/// Implements [`KeyProviders::confirm`]: confirms now, while the user can still be prompted, the
+/// listed secrets that may encrypt later.
 pub(crate) fn confirm_all(providers: &KeyProviders<'_>) -> Result<()> {
     confirm_store_secrets(providers)?;
-    // If this process gets its keys from an agent, the agent confirms the secrets.
+    // `key_secrets` includes those of methods. An agent confirms the secrets behind its own keys.
     if providers.config.key_secrets()?.is_empty() || providers.is_remote() {
         return Ok(());
     }
@@ -54,18 +57,26 @@ pub(crate) fn confirm_all(providers: &KeyProviders<'_>) -> Result<()> {
     // a verifier.
     let decrypting = confirm_targets(providers)?;
     confirm_network_keys_of_plugins(providers)?;
+    confirm_offline_except(providers, &decrypting)?;
+    require_same(providers, &providers.config.method_secrets()?)
+}
 
-    // That leaves offline providers that no target names, such as an ephemeral resource's.
-    let remaining = providers.config.key_secrets_of(|address| {
+/// Confirms the remaining offline providers, such as an ephemeral resource's. Only the `decrypting`
+/// ones themselves are exempt, and not the providers from which they take their input.
+fn confirm_offline_except(
+    providers: &KeyProviders<'_>,
+    decrypting: &BTreeSet<Address>,
+) -> Result<()> {
+    let secrets = providers.config.key_secrets_of(|address| {
         !decrypting.contains(address) && providers.blocks.is_offline(address)
     })?;
-    require_same(providers, &remaining)?;
-    require_same(providers, &providers.config.method_secrets()?)
+    require_same(providers, &secrets)
 }
 
 /// Confirms the secrets that were read only for the store of tokens and leases. The store ignores
 /// `TF_ENCRYPTION`, so it may use a block that this variable has replaced for everything else.
 fn confirm_store_secrets(providers: &KeyProviders<'_>) -> Result<()> {
+    // If `TF_ENCRYPTION` has replaced nothing, the store has no blocks of its own.
     let Some(store_config) = providers.config.without_override() else {
         return Ok(());
     };
@@ -74,7 +85,8 @@ fn confirm_store_secrets(providers: &KeyProviders<'_>) -> Result<()> {
     let used = providers.config.key_secrets()?;
     let is_used = |name: &str| used.iter().any(|secret| secret.variable == name);
     let mut secrets = store_config.key_secrets_of(|address| store.blocks.is_offline(address))?;
-    // A given secret is listed whether or not the store has read it.
+    // The caller confirms the `used` secrets. A given one is listed even if the store has not used
+    // it, so its presence here does not show that it encrypts anything.
     secrets.retain(|secret| !secret.is_given && !is_used(&secret.variable));
     require_same(&store, &secrets)
 }
@@ -109,7 +121,7 @@ fn confirm_targets(providers: &KeyProviders<'_>) -> Result<BTreeSet<Address>> {
 }
 
 /// Confirms the network components from which a credentials helper or an ephemeral resource takes a
-/// key. Such a plugin may use its key in another process.
+/// key. No target leads to them, and [`confirm_offline_except`] leaves them out.
 fn confirm_network_keys_of_plugins(providers: &KeyProviders<'_>) -> Result<()> {
     for plugin in providers.config.providers_in_use().unwrap_or_default() {
         if plugin.plugin() == PluginKind::KeyProvider {
@@ -149,8 +161,7 @@ pub(crate) fn given_secrets(
     providers: &KeyProviders<'_>,
     address: &Address,
 ) -> Result<Vec<KeySecret>> {
-    // Return early to avoid evaluating the chain. `key_secrets` lists only the secrets that are
-    // known so far, but an overridden secret is known without reading its source.
+    // Given secrets are listed without evaluating the chain, so the usual case can skip that.
     let is_any_given = providers
         .config
         .key_secrets()?
@@ -187,7 +198,7 @@ pub(crate) fn confirm_chain(
         .then_some(address);
     for secret in &secrets {
         if let Some(other) = read_again(providers, secret, verifying_provider)? {
-            require_credential(providers, address, secret, &other)?;
+            require_same_key_with_both(providers, address, secret, &other)?;
         }
     }
 
@@ -206,8 +217,9 @@ fn require_same(providers: &KeyProviders<'_>, secrets: &[KeySecret]) -> Result<(
     Ok(())
 }
 
-/// Accepts a secret's two values only if a network component gets the same key with both.
-fn require_credential(
+/// Accepts a secret's two values only if a network component gets it, and the whole chain gives the
+/// same key with both. That fails if an offline block of the chain derives its key from it too.
+fn require_same_key_with_both(
     providers: &KeyProviders<'_>,
     address: &Address,
     secret: &KeySecret,
@@ -285,8 +297,9 @@ fn read_again(
 ) -> SecondRead {
     let read = || Ok(providers.config.read_again(secret)?.map(Arc::new));
     providers.user.confirm_once(secret, || {
-        let is_from_command = secret.is_asked;
-        if !is_from_command {
+        // The source is a file, which needs no prompt. A given secret has a source too, which the
+        // given value has overridden.
+        if !secret.is_asked {
             return read();
         }
 
@@ -304,93 +317,4 @@ fn read_again(
         }
         Ok(other)
     })
-}
-
-/// Recognizes the secret that was last confirmed by a 16-bit check value, stored in the cache.
-/// The check value is computed from a key of the configured provider, so testing a guessed secret
-/// against it costs as much as testing the guess against a state. A wrong secret passes once in
-/// 65,536 tries.
-#[derive(Serialize, Deserialize)]
-struct Verifier {
-    provider: String,
-    /// Describes the derivation and its cost.
-    derivation: String,
-    metadata: StoredMetadata,
-    check: [u8; 2],
-}
-
-impl Verifier {
-    /// Reads the secret's verifier from the cache. If the verifier has an older format, or was
-    /// computed with a key derivation other than that of `provider`, erases it and returns `None`,
-    /// because it may allow cheaper guesses of the secret.
-    fn read_or_erase(
-        providers: &KeyProviders<'_>,
-        secret: &KeySecret,
-        provider: Option<&Address>,
-    ) -> Option<Self> {
-        let cache = &providers.blocks.components.cache;
-        let name = cache_key(providers.config, secret);
-        let bytes = cache.note(name).filter(|bytes| !bytes.is_empty())?;
-
-        let derivation = provider.and_then(|provider| describe_derivation(providers, provider));
-        let verifier = serde_json::from_slice::<Self>(&bytes)
-            .ok()
-            .filter(|verifier| Some(&verifier.derivation) == derivation.as_ref());
-
-        if verifier.is_none() {
-            cache.set_note(name, &[]);
-        }
-        verifier
-    }
-
-    fn matches(&self, providers: &KeyProviders<'_>) -> bool {
-        let Ok(address) = self.provider.parse::<Address>() else {
-            return false;
-        };
-        providers
-            .decryption_key(&address, &self.metadata)
-            .is_ok_and(|found| check_value(&found.key) == self.check)
-    }
-
-    /// Stores a verifier for a confirmed secret. A failure is harmless: the next command confirms
-    /// the secret by reading its source again.
-    fn write(providers: &KeyProviders<'_>, secret: &KeySecret, provider: &Address) -> Option<()> {
-        let output = providers.session_key(provider).ok()?;
-        let verifier = Self {
-            provider: provider.to_string(),
-            derivation: describe_derivation(providers, provider)?,
-            check: check_value(&output.keys.encryption_key),
-            metadata: output.metadata,
-        };
-
-        let bytes = serde_json::to_vec(&verifier).ok()?;
-        providers
-            .blocks
-            .components
-            .cache
-            .set_note(cache_key(providers.config, secret), &bytes);
-        Some(())
-    }
-}
-
-fn describe_derivation(providers: &KeyProviders<'_>, provider: &Address) -> Option<String> {
-    let (new, _) = providers.explain(provider, &Purpose::Encrypt).ok()?;
-    Some(new)
-}
-
-/// Names a verifier by its variable and the configuration's directory.
-fn cache_key(config: &Config, secret: &KeySecret) -> Digest {
-    let directory = config.directory().join(".");
-    let directory = directory
-        .canonicalize()
-        .or_else(|_| path::absolute(directory))
-        .unwrap_or_default();
-    Digest::of(format!("{} in {}", secret.variable, directory.display()).as_bytes())
-}
-
-/// The value depends only on the key, so a process that already has the key learns nothing from it.
-fn check_value(key: &Secret) -> [u8; 2] {
-    let input = Zeroizing::new([b"keyhost verifier".as_slice(), key.expose()].concat());
-    let [first, second, ..] = *Digest::of(&input).as_bytes();
-    [first, second]
 }

@@ -20,7 +20,8 @@ pub(crate) const SELECT_BY_STATE: &str =
 /// Every module has the default workspace, so that needs a key even if it is unused.
 const DEFAULT_WORKSPACE: &str = r#"the default workspace needs a key too, as in `terraform.workspace == "default" ? "dev" : terraform.workspace`"#;
 
-/// The advice for a variable that is not meant to select one of several keys.
+/// How to satisfy the checks for variables that select the key, if the variable `name` is not meant
+/// to select one of several keys. They ignore literals and secret variables.
 pub(crate) fn no_selection(providers: &KeyProviders<'_>, name: &str) -> String {
     let literal = "if the variable has only one value, replace it with a literal";
     let config = providers.config;
@@ -30,18 +31,18 @@ pub(crate) fn no_selection(providers: &KeyProviders<'_>, name: &str) -> String {
         .collect();
 
     let is_user_name = |block| config.attribute_uses(block, "username", name);
-    let is_visible = |block| providers.blocks.visible_variables(block).contains(&name);
+    let is_in_plain_attribute = |block| providers.blocks.visible_variables(block).contains(&name);
     if blocks.iter().any(is_user_name) {
         // A KMS's `username` selects the key, because some services have a key for each user. But
-        // each user needs their own value, so a literal can serve only for the rekey.
+        // each user needs their own value. So a literal can only be temporary, to get past the
+        // refusal of `rekey`.
         format!(
             "{literal}; if all users have the same key, write your own name there until the rekey has finished"
         )
-    } else if blocks.iter().any(is_visible) {
+    } else if blocks.iter().any(is_in_plain_attribute) {
         // An attribute that is not secret refuses a `sensitive` variable.
         literal.to_owned()
     } else {
-        // Secret variables are exempt from the check that this advice is for.
         format!("{literal}; if it is a secret, mark it `sensitive`")
     }
 }
@@ -54,8 +55,9 @@ pub(crate) fn before_rekey(providers: &KeyProviders<'_>, name: &str) -> String {
     )
 }
 
-/// Advice for data that does not match an attribute, if the command may have given one of the
-/// attribute's variables another environment's value.
+/// Advice for data that was encrypted with another value of a block's `attribute`, such as another
+/// team key `file`. The command may have given a variable another environment's value, unless the
+/// state's own `var_files` (its *location*) set that variable.
 pub(crate) fn variable_advice(
     providers: &KeyProviders<'_>,
     address: &Address,
@@ -84,6 +86,7 @@ impl KeyProviders<'_> {
         let mut advice = Vec::new();
 
         for name in plain_variables(self, address.as_slice()) {
+            // This ignores the default of a variable that only a team key's members use.
             if self.config.has_key_default(name) {
                 advice.push(message!(
                     "var.{name} selects the key, and its default applies whenever a command omits it",
@@ -93,7 +96,7 @@ impl KeyProviders<'_> {
         }
 
         for address in &selection.aliases {
-            // The provider learns the ARN when it creates a key.
+            // The provider learns the ARN when it creates a key. If it cannot, there is no ARN to show.
             if self.new_key(address).is_ok()
                 && let Ok((explanation, _)) = self.explain(address, &Purpose::Encrypt)
             {

@@ -12,6 +12,11 @@
 //! 3. `rekey` the states, so that the person cannot read them.
 //! 4. `team retire` the earlier generations, so that the person cannot forge a state.
 //! 5. Commit again.
+//!
+//! This file checks the configurations. The submodules check each key file and each state.
+
+mod key_file;
+mod state;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -21,20 +26,15 @@ use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::shown_text::sanitize;
 
 use super::person::{Person, Who};
-use super::{Access, State, TeamUse};
+use super::{Access, State};
 use crate::error::{Error, Result};
 use crate::git;
-use crate::keys::team::contents::{Contents, Generation};
+use crate::keys::team::contents::Contents;
 use crate::keys::team::error::TeamError;
 use crate::keys::team::file::KeyFile;
-use crate::keys::team::member::Holder;
 use crate::keys::team::metadata::Id;
 use crate::opentofu::team_commands::Selector;
 use crate::paths::{repository, shown};
-
-/// The option of `team remove` which confirms that those who leave have lost access to the key
-/// providers that remain members, such as a KMS.
-const REVOKED: &str = "--revoked";
 
 /// What a person can still do. It proves something only if every state also matches its
 /// configuration, and the search for states had no gap.
@@ -86,7 +86,11 @@ impl Access {
         let files = self.read_key_files(&mut report.gaps);
         let committed = committed_versions(&files, &mut report);
         let versions: Vec<_> = files.values().chain(&committed).collect();
-        let recipients: Vec<_> = self.lists.iter().flat_map(|list| &list.keys).collect();
+        let recipients: Vec<_> = self
+            .recipient_lists
+            .iter()
+            .flat_map(|list| &list.keys)
+            .collect();
         let person = match Person::find(who, &versions, &recipients) {
             // The name may be in a file that could not be read.
             Err(error) if !report.gaps.is_empty() => {
@@ -128,7 +132,7 @@ impl Access {
             .teams
             .iter()
             .map(|team| &team.file)
-            .chain(&self.found)
+            .chain(&self.found_key_files)
             .collect();
 
         let mut files = BTreeMap::new();
@@ -156,7 +160,7 @@ impl Access {
 
         // A state's metadata is the only trace of a member from a branch that this clone lacks.
         for readers in self.states.iter().map(|state| &state.status.readers) {
-            let (team, _) = readers.split_team();
+            let team = readers.team_part();
             if team.recipients.iter().any(|key| person.is(key)) {
                 known.extend(readers.generation.map(|generation| generation.id));
             }
@@ -233,15 +237,15 @@ struct Check<'a> {
 impl Check<'_> {
     /// Looks for the person in the blocks other than team keys.
     fn check_configurations(&mut self) {
-        for list in &self.access.lists {
+        for list in &self.access.recipient_lists {
             for key in &list.keys {
                 if !self.person.is(key) {
                     continue;
                 }
 
                 self.add_finding(format!("{} lists {key}", list.name));
-                // An obsolete block needs no edit, because `retire --remove-fallbacks` deletes it.
-                if !list.is_obsolete {
+                // `retire --remove-fallbacks` in step 4 deletes some blocks, which need no edit.
+                if !list.is_deleted_with_fallbacks {
                     self.add_manual_step(format!(
                         "Remove {key} from {}, and commit that.",
                         list.name
@@ -252,7 +256,7 @@ impl Check<'_> {
 
         // These blocks, such as a passphrase, list nobody. One counts only if the check is for its
         // address.
-        for (config, blocks) in &self.access.shared {
+        for (config, blocks) in &self.access.blocks_without_recipients {
             let config = shown(config);
             for block in blocks {
                 if self.person.has(block) {
@@ -261,332 +265,6 @@ impl Check<'_> {
                     self.cannot_judge(block, &config);
                 }
             }
-        }
-    }
-
-    fn check_key_file(&mut self, path: &Path, contents: &Contents) {
-        let name = shown(path);
-        let mut commands = self.check_holders(&name, contents);
-
-        // A file is exposed if it needs a new generation, or still accepts an old one that the
-        // person may know. In the first case, `check_holders` has already reported the access.
-        let mut is_exposed =
-            !commands.is_empty() || self.check_accepted_generations(&name, contents);
-        if commands.is_empty() && self.has_unlisted_reader(contents) {
-            commands.push(vec!["rotate".to_owned()]);
-            is_exposed = true;
-        }
-
-        let head =
-            git::key_file::read_from_head(path).and_then(|bytes| KeyFile::parse(&bytes, "").ok());
-        let head = head.as_ref().map(|file| &file.contents);
-        self.add_key_file_limits(path, contents, head);
-
-        let users: Vec<_> = self
-            .access
-            .teams
-            .iter()
-            .filter(|team| team.file == path)
-            .collect();
-        let is_bypassed = self.check_fallbacks(&users);
-
-        // If no configuration here encrypts states with the file, it may have states elsewhere.
-        // Changing it could strand them, or fork another team's file, so no command is advised.
-        let Some(user) = users.iter().find(|team| team.is_for_states) else {
-            if is_exposed {
-                self.add_manual_step(if users.is_empty() {
-                    format!("Declare the states of {name} in a `states` block. If it has none, exclude the file there.")
-                } else {
-                    format!("Repeat this check where the states of {name} are, then update any copy of that file.")
-                });
-            }
-            return;
-        };
-
-        // The user may have started the new generation already, but not committed it.
-        let is_uncommitted = head.is_some_and(|head| !head.has(&contents.current().reference));
-        if !commands.is_empty() || is_exposed && is_uncommitted {
-            self.commit_before_rekey.insert(name.clone());
-        }
-        for arguments in commands {
-            self.add_team_step(user, contents, arguments);
-        }
-
-        // A bypassed file already has the step `retire --remove-fallbacks`, which also retires its
-        // earlier generations. That changes the file only if it has one left to retire.
-        if is_exposed && !is_bypassed {
-            self.retirements
-                .push(Step::Retire(user.selector.clone(), &[]));
-        }
-        if is_exposed || is_bypassed && contents.accepted().next().is_some() {
-            self.commit_after_retire.insert(name);
-        }
-    }
-
-    /// Whether a state of this file's current generation has a reader that the file lacks, such as
-    /// a member from another branch. Whoever that is, `rekey` refuses the state until a rotation.
-    fn has_unlisted_reader(&self, contents: &Contents) -> bool {
-        let listed = contents.readers();
-        self.access.states.iter().any(|state| {
-            state.was_decrypted() && !state.status.readers.unlisted(&listed).is_empty()
-        })
-    }
-
-    /// Reports the earlier generations that the file accepts and the person may know. Returns
-    /// whether there are any.
-    fn check_accepted_generations(&mut self, name: &str, contents: &Contents) -> bool {
-        let who = self.who;
-        let mut is_exposed = false;
-        for generation in contents.accepted().map(|generation| generation.reference) {
-            if self.known.contains(&generation.id) {
-                let number = generation.number;
-                self.add_finding(format!(
-                    "{name} accepts generation {number}, whose secret {who} may know"
-                ));
-                is_exposed = true;
-            }
-        }
-        is_exposed
-    }
-
-    /// Reports the fallbacks with which a key file's `users` *bypass* it, by accepting data from
-    /// outside the team, and adds a step that removes them. Returns whether there are any.
-    fn check_fallbacks(&mut self, users: &[&TeamUse]) -> bool {
-        let mut bypassed = BTreeSet::new();
-        for other in users.iter().filter(|team| !team.fallbacks.is_empty()) {
-            let config = &other.selector.config;
-            for fallback in &other.fallbacks {
-                self.add_finding(format!("{}: {fallback}", shown(config)));
-            }
-
-            if bypassed.insert(config) {
-                self.commit_after_retire.insert(shown(config));
-                self.retirements.push(Step::Retire(
-                    other.selector.clone(),
-                    &["--remove-fallbacks"],
-                ));
-            }
-        }
-        !bypassed.is_empty()
-    }
-
-    /// Adds a `keyhost team` command for the key file of `user`, with the steps that it requires.
-    fn add_team_step(&mut self, user: &TeamUse, contents: &Contents, arguments: Vec<String>) {
-        let who = self.who;
-        let path = user.file.as_path();
-
-        // The user has to revoke the access before a command confirms that it is gone.
-        // `check_holders` adds the option only if a provider stays, so `shared` is not empty.
-        if arguments.iter().any(|argument| argument == REVOKED) {
-            let shared: Vec<_> = contents
-                .providers()
-                .map(|provider| provider.address.to_string())
-                .filter(|address| !self.person.has(address))
-                .collect();
-            self.add_manual_step(format!(
-                "Revoke any access that {who} has to {}.",
-                shared.join(" and ")
-            ));
-        }
-        self.report
-            .steps
-            .push(Step::Team(user.selector.clone(), arguments));
-
-        let uses_file = |state: &State| state.file.as_deref() == Some(path);
-        if self.access.states.iter().any(uses_file) {
-            push_new(&mut self.rekeys, Step::RekeyFile(path.to_owned()));
-        }
-    }
-
-    /// Names the places where the person's earlier access to a key file may live on. `head` is the
-    /// file's version in the current commit.
-    fn add_key_file_limits(&mut self, path: &Path, contents: &Contents, head: Option<&Contents>) {
-        let name = shown(path);
-        let is_known = |generation: &Generation| self.known.contains(&generation.reference.id);
-        let was_read = |state: &State| state.status.exists && state.file.as_deref() == Some(path);
-        if contents.generations.iter().any(is_known) && !self.access.states.iter().any(was_read) {
-            self.report
-                .limits
-                .push(format!("the states of {name}, of which none was found"));
-        }
-
-        let accepts_known = |all: &Contents| {
-            all.generations
-                .iter()
-                .any(|generation| !generation.is_retired && is_known(generation))
-        };
-        if !accepts_known(contents) && head.is_some_and(accepts_known) {
-            self.report.limits.push(format!(
-                "other checkouts, which accept states that {} forges until you commit {name}",
-                self.who
-            ));
-        }
-    }
-
-    /// Looks for the person among a file's *holders*: its members and recovery keys. Returns the
-    /// arguments of the `team` commands that lead to a generation that the person does not know.
-    fn check_holders(&mut self, file: &str, contents: &Contents) -> Vec<Vec<String>> {
-        let who = self.who;
-        let mut add = vec!["add".to_owned()];
-        let mut remove = vec!["remove".to_owned()];
-        let (own, others): (Vec<_>, Vec<_>) = contents
-            .holders()
-            .partition(|holder| self.person.has(&holder.id()));
-
-        for holder in &own {
-            self.add_finding(format!("{file} lists {holder}"));
-            // `remove NAME` would also drop a key of that name that is not to be removed.
-            let is_ambiguous = others.iter().any(|other| other.name() == holder.name());
-            let word = if is_ambiguous {
-                holder.id()
-            } else {
-                holder.name()
-            };
-            push_new(&mut remove, word);
-        }
-
-        let removes_member = own
-            .iter()
-            .any(|holder| contents.member(&holder.id()).is_some());
-        for holder in &others {
-            let Holder::Provider(provider) = holder else {
-                continue;
-            };
-            if self.person.is_behind(provider) {
-                self.add_finding(format!(
-                    "{file} lists {holder}, which has {who} as a recipient"
-                ));
-                // Step 1 removes the person from the `age` block. Adding the provider again then
-                // replaces its key in the file, and starts a generation.
-                add.push(holder.id());
-            } else {
-                self.cannot_judge(&holder.id(), file);
-            }
-            if removes_member {
-                push_new(&mut remove, REVOKED.to_owned());
-            }
-        }
-
-        // Only a member who stays can run `remove`.
-        let is_only_member = contents
-            .members
-            .iter()
-            .all(|member| self.person.has(&member.holder.id()));
-        if is_only_member {
-            self.add_manual_step(format!(
-                "Have {who} add another member to {file}, or replace it like a lost key file."
-            ));
-        }
-
-        // `add` comes first, because `remove` fails while a provider's block differs from what the
-        // key file has recorded. A command without operands is left out.
-        let mut commands: Vec<_> = [add, remove]
-            .into_iter()
-            .filter(|arguments| arguments.len() > 1)
-            .collect();
-        if commands.is_empty() && self.known.contains(&contents.current().reference.id) {
-            self.add_finding(format!(
-                "{who} may know the current secret of {file}, from another branch, commit or copy of it"
-            ));
-            commands.push(vec!["rotate".to_owned()]);
-        }
-        commands
-    }
-
-    fn check_state(&mut self, state: &State) {
-        let who = self.who;
-        let name = &state.name;
-        let status = &state.status;
-        let readers = &status.readers;
-
-        if !status.exists {
-            self.report
-                .limits
-                .push(format!("{name}, which has no state"));
-            return;
-        }
-        if state.was_decrypted() {
-            self.report.states += 1;
-        }
-
-        let is_readable = !status.encrypted
-            || readers
-                .recipients
-                .iter()
-                .chain(&readers.recovery)
-                .any(|recipient| self.person.is(recipient))
-            || readers
-                .generation
-                .is_some_and(|generation| self.known.contains(&generation.id));
-        if is_readable {
-            self.add_finding(format!("{who} can read the state of {name}"));
-        }
-
-        let Some(options) = self.rekey_options(state) else {
-            return;
-        };
-
-        let module = Step::RekeyModule(state.directory.clone(), options);
-        if !options.is_empty() {
-            // Each of the options admits a state that the configured key does not authenticate. A
-            // plain `rekey` of the key file's states would fail on it, so this step comes first.
-            self.add_manual_step(format!(
-                "Review the state of {name}, which {who} could have forged."
-            ));
-            self.rekeys.retain(|step| *step != module);
-            self.rekeys.insert(0, module);
-        } else if is_readable || status.needs_rekey() {
-            push_new(
-                &mut self.rekeys,
-                state.file.clone().map_or(module, Step::RekeyFile),
-            );
-        }
-    }
-
-    /// The options with which `rekey` can re-encrypt a state. If it cannot, this adds a manual step
-    /// and returns `None`.
-    fn rekey_options(&mut self, state: &State) -> Option<&'static [&'static str]> {
-        let name = &state.name;
-        let status = &state.status;
-        let readers = &status.readers;
-
-        let has_generation =
-            |contents: &Contents| readers.generation.is_some_and(|own| contents.has(&own));
-        let own = state.file.as_ref().and_then(|path| self.files.get(path));
-        let lacks_generation = !own.is_some_and(has_generation);
-
-        if state.is_meant_to_be_plaintext {
-            self.add_manual_step(format!(
-                "Encrypt the state of {name}, or exclude its module."
-            ));
-            None
-        } else if status.is_foreign {
-            // The module shares the repository, but does not use keyhost.
-            self.add_manual_step(format!(
-                "Set up keyhost for {name}, or repeat this check with only the directories that use keyhost."
-            ));
-            None
-        } else if !status.encrypted {
-            Some(&["--migrate-from", "unencrypted"])
-        } else if status.is_retired() {
-            Some(&["--allow-retired"])
-        } else if state.was_decrypted() {
-            Some(&[])
-        } else if lacks_generation && self.files.values().any(has_generation) {
-            // Another key file has the generation, as after the module got a key of its own.
-            Some(&["--migrate-from", "parent"])
-        } else if lacks_generation && self.committed.iter().any(has_generation) {
-            // Only a version in Git has the generation. The merge comes before every other step,
-            // because `rekey` and `retire` fail without it, and it may make other steps needless.
-            let text =
-                format!("Merge the branch that has the key of {name}, then repeat this check.");
-            self.report.steps.insert(0, Step::Manual(text));
-            None
-        } else {
-            self.add_manual_step(format!(
-                "Get the key of {name}, or have someone who has it do this."
-            ));
-            None
         }
     }
 
