@@ -29,7 +29,7 @@ const ADAPTERS: [&str; 25] = [
     "host/keyhost/src/opentofu/agent/protocol.rs",
     "host/keyhost/src/opentofu/encryption.rs",
     "host/keyhost/src/opentofu/safeguards/diagnosis/finding.rs",
-    "host/keyhost/src/opentofu/team_commands/retire.rs",
+    "host/keyhost/src/opentofu/team_commands/retire/state.rs",
     "host/native/src/provider.rs",
     "host/sandbox/src/component.rs",
     "host/sandbox/src/component/imports.rs",

@@ -96,7 +96,8 @@ impl TeamKey<'_> {
         })
     }
 
-    /// Appends a generation, and encrypts its new secret for the draft's members.
+    /// Appends a generation, and encrypts its new secret for the draft's members. After an error,
+    /// the draft is inconsistent, and must be discarded.
     pub(super) fn start_generation(&self, draft: &mut Draft, removed: Vec<Removal>) -> Result<()> {
         let secret = secrets::generate()?;
         let last = draft.contents.generations.last();
@@ -152,8 +153,9 @@ impl TeamKey<'_> {
             return Ok(());
         }
 
-        // `team add` replaces a provider's key by recording its removal while it stays a member.
-        // This refusal cancels such replacements, so the advice has to repeat them.
+        // This command may be a `team add` that gives other providers a new key. Each of those is
+        // still a member, and is also among the new generation's removals. The refusal discards
+        // that change, so the advised command has to name them again.
         let removed = &draft.contents.current().removed;
         let replaced: Vec<_> = members
             .iter()
@@ -225,6 +227,7 @@ impl TeamKey<'_> {
 
         // Creating a recovery entry shows that later state writes can do so too. Its size matters
         // only if a holder is new, so keys can still be removed from a file that has too many.
+        // In a merge, a holder that either version lacks is new.
         let entry_size = self.recovery_entry_size(&file.contents)?;
         let has_new_holder = earlier
             .iter()
@@ -233,8 +236,8 @@ impl TeamKey<'_> {
             self.check_recovery_entry_size(entry_size)?;
         }
 
-        // A post-quantum team must not get a classical key by accident, and some key types need a
-        // newer keyhost. A provider can bring such keys without being new, as its `age` recipients.
+        // This refuses a classical key for a post-quantum team, and returns a warning if a key type
+        // needs a newer keyhost. A provider that is not new can bring such keys as `age` recipients.
         let has_provider = file.contents.providers().next().is_some();
         let upgrade_warning = if has_new_holder || has_provider {
             self.check_key_types(earlier, &file.contents)?
@@ -313,6 +316,7 @@ impl Lock {
 ///
 /// Adding or removing one of them starts a generation, which would fail because of the others. So
 /// the advice names them all in one command, with those that the refused command had `replaced`.
+/// If one is gone, `add` cannot succeed, so all have to be removed together and the rest added back.
 fn unusable_providers(changed: &[(&Member, Message)], replaced: &[String]) -> Error {
     let addresses: Vec<_> = changed
         .iter()

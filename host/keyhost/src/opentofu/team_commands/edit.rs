@@ -156,6 +156,8 @@ impl TeamKey<'_> {
                 (Candidate::Provider(address), _) => {
                     self.refuse_team_member(address)?;
                     self.refuse_replaced_key(address, contents, &draft.secrets)?;
+                    // A replacement needs this entry too, because the next generation goes only to
+                    // providers whose entry matches their block.
                     let member = Member::for_provider(self.providers, address, secret)?;
                     match listed_at {
                         Some(index) => {
@@ -180,7 +182,8 @@ impl TeamKey<'_> {
 
     /// Starts a generation that the keys of the `replaced` provider entries do not unlock.
     fn remove_old_keys(&self, draft: &mut Draft, replaced: &[Member]) -> Result<()> {
-        // `team remove` asks whether those who leave have lost access to the remaining providers.
+        // The old keys leave as members do in `team remove`, and `departure` runs that command's
+        // checks. One asks whether those who leave have lost access to the remaining providers.
         // Here a key leaves, not a person, so there is nothing to ask.
         let confirm_revoked = |_: &[String]| true;
         let departure = self.departure(replaced, &draft.contents, &confirm_revoked)?;
@@ -190,6 +193,7 @@ impl TeamKey<'_> {
             .map(|member| member.holder.removal())
             .collect();
         departure.start_generation(draft, removed)?;
+        // Other configurations may declare the same provider, and still have its old key.
         self.warn_about_other_blocks(replaced);
         Ok(())
     }
@@ -216,8 +220,8 @@ impl TeamKey<'_> {
 
     /// Warns if a provider among `members` keeps an entry with other costs, such as `iterations`.
     ///
-    /// `add` renews an entry only by recording its passphrase as replaced, after which that one is
-    /// refused. `rotate` renews every entry without such a record.
+    /// `add` does not renew that entry itself. It would record the passphrase as replaced, and so
+    /// refuse it from then on. `rotate` renews every entry without such a record.
     fn warn_about_costs(&self, contents: &Contents, members: &[NewMember]) -> Result<()> {
         for key in contents.providers() {
             let address = &key.address;
@@ -253,7 +257,8 @@ impl TeamKey<'_> {
     }
 
     /// Whether a provider's entry has the configured key and context, such as `encryption_context`.
-    /// Decrypting the entry does not test the context, because it uses the stored one.
+    /// Decrypting the entry does not test the context, because it uses the stored one. An entry
+    /// that cannot be decrypted, for whatever reason, does not match.
     fn matches_block(&self, member: &Member, secrets: &[Secret]) -> bool {
         let Holder::Provider(key) = &member.holder else {
             return true;

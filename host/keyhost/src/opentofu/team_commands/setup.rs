@@ -176,8 +176,9 @@ pub fn consequences(path: &Path) -> Vec<&'static str> {
             "a terraform_remote_state that reads across configurations, or reads an unencrypted state, now needs a method in `remote_state_data_sources`",
         );
     }
-    // With `TG_DOWNLOAD_DIR`, Terragrunt does not name a dependency that is not initialized. It
-    // might have the team key, so keyhost refuses to read it with a configuration that has none.
+    // With `TG_DOWNLOAD_DIR`, keyhost cannot tell which unit Terragrunt is reading when it gets the
+    // outputs of an uninitialized dependency. That unit might have the team key, so keyhost refuses
+    // to read it with a configuration that has none.
     if tree.configs.len() > 1 && tree.listings.iter().any(Listing::is_unit) {
         notes.push(
             "with TG_DOWNLOAD_DIR, configurations without a team key now have to initialize their dependencies first",
@@ -254,11 +255,15 @@ fn refuse_varying(providers: &KeyProviders<'_>, address: &Address, text: &str) -
             continue;
         }
 
-        // Unless the provider derives its key from the secret, that is only a credential, such as a
-        // KMS token. And a passphrase has to come from a variable, so that alone is no evidence.
-        let may_differ = !is_secret(name)
-            || providers.blocks.derives_keys(address)
-                && !is_fixed(config, config.attribute_variables(address, name), text)?;
+        let may_differ = if !is_secret(name) {
+            true
+        } else if providers.blocks.derives_keys(address) {
+            // A passphrase has to come from a variable, so that alone is no evidence of several keys.
+            !is_fixed(config, config.attribute_variables(address, name), text)?
+        } else {
+            // The secret is only a credential, such as a KMS token.
+            false
+        };
         if may_differ {
             return Err(several_keys(&format!("{name} of {address}")));
         }
@@ -270,6 +275,7 @@ fn refuse_varying(providers: &KeyProviders<'_>, address: &Address, text: &str) -
 /// `None` means that it may also depend on the workspace, or on a variable that it does not name.
 ///
 /// Only `var_files` count, because `--var` and the environment apply to all states of a command.
+/// This cannot detect separate commands that each pass another value.
 fn is_fixed(config: &Config, variables: Option<BTreeSet<String>>, text: &str) -> Result<bool> {
     let Some(variables) = variables else {
         return Ok(false);

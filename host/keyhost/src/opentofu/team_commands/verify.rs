@@ -6,7 +6,7 @@
 //!
 //! - keep each *generation* (version of the secret) of the base, with its records of removals;
 //! - accept no generation that the base has *retired* (stopped accepting), or that a merge with the
-//!   base would retire;
+//!   base would retire, unless its own history shows that no removed holder knows it;
 //! - start a generation when it drops a *holder* (a member or recovery key), changes a provider's
 //!   key or adds a recovery key.
 
@@ -87,9 +87,11 @@ fn invalid_update(file: &KeyFile, base: &KeyFile, mut causes: Vec<String>, help:
 }
 
 fn help_for_violations(base: &Contents, file: &Contents) -> &'static str {
-    // Adding a member starts no generation, so a file can have the base's generation without them.
+    // Adding a member starts no generation. So if the file has all of the base's generations but
+    // lacks a holder, it has missed or reverted that addition.
     let lacks_holder = !unrecorded_removals(base, file).is_empty();
-    if lacks_holder && file.has(&base.current().reference) {
+    let has_all_generations = file.has(&base.current().reference);
+    if lacks_holder && has_all_generations {
         "the base added a key that this branch has reverted or not merged; pass the base to `keyhost team merge FILE`, and if the key should go, run `keyhost team remove`"
     } else {
         "merge the base branch, and resolve a conflict with `keyhost team merge`; if it is merged already, pass the base to `keyhost team merge FILE`"
@@ -130,6 +132,7 @@ pub(super) fn violations(base: &Contents, file: &Contents) -> Vec<String> {
         ));
     }
 
+    // Any new generation permits these changes, even one that records no removal.
     let is_same_generation =
         base.has(&file.current().reference) && file.has(&base.current().reference);
     if is_same_generation {
@@ -152,8 +155,9 @@ fn changed_generations(base: &Contents, file: &Contents) -> Vec<String> {
             Some(new) if old.removed != new.removed => {
                 causes.push(format!("it changes the removals of generation {number}"));
             }
-            // `is_pending` claims that `team retire` has not run since this generation's removals.
-            // A later merge would then keep accepting generations that the removed holders know.
+            // The base shows that `team retire` has run since this generation's removals, but the
+            // file has the note `is_pending`, which says that it has not. A later merge would
+            // believe that, and keep accepting generations that the removed holders know.
             Some(new)
                 if new.notes.is_pending && history::is_removal_retired(&base.generations, old) =>
             {

@@ -19,7 +19,8 @@ use crate::keys::team::member::{Holder, Member};
 
 /// The result of a merge, and what has to be checked before it is written.
 pub(crate) struct Plan {
-    /// The result, without the new generation. Each member has the entry of one of the versions.
+    /// The result, without the new generation. Each member has the entry of one of the versions,
+    /// which may hold an earlier secret. The caller gives those members the current one.
     pub(crate) contents: Contents,
     /// `Some` if a generation has to be started, with the removals that it has to record, if any.
     pub(crate) new_generation: Option<Vec<Removal>>,
@@ -76,6 +77,7 @@ fn needs_new_generation([first, second]: [&Contents; 2], holders: &MergedHolders
     // `team verify --base` refuses each of these without one.
     let changes_entry = !holders.undecided.is_empty();
     let records_removal = !holders.unrecorded.is_empty();
+    // Counting is enough, because a key that `first` loses already counts as a leaver above.
     let changes_recovery_keys = holders.contents.recovery.len() != first.recovery.len();
 
     has_diverged || leaver_has_secret || changes_entry || records_removal || changes_recovery_keys
@@ -101,7 +103,8 @@ fn rank(side: &Contents) -> impl Ord + use<> {
 struct MergedHolders {
     /// The members and recovery keys of the result.
     contents: Contents,
-    /// For each version, its holders that lose their role, or whose key was replaced.
+    /// For each version, its holders that lose their role, or whose key was replaced. A `Removal`
+    /// is only an ID and a name, so it also serves for a holder that no file records as removed.
     dropped: [Vec<Removal>; 2],
     undecided: Vec<Member>,
     superseded: Vec<String>,
@@ -118,7 +121,7 @@ fn merge_holders(sides: [&Contents; 2]) -> MergedHolders {
         let holder = holder.removal();
         removed_by_other[side]
             .iter()
-            .any(|(_, removal)| covers(removal, sides[1 - side], &holder))
+            .any(|(_, removal)| removal_applies_to(removal, sides[1 - side], &holder))
     };
 
     let mut result = MergedHolders::default();
@@ -215,11 +218,11 @@ impl MergedHolders {
     }
 }
 
-/// Whether a removal in the version `remover` applies to `holder`: it names that key, or it names
-/// the holder and no key with that name is left. If one is left, only a key was removed, and not
-/// the person.
-pub(super) fn covers(removal: &Removal, remover: &Contents, holder: &Removal) -> bool {
-    removal.id == holder.id
-        || removal.name == holder.name
+/// Whether a `record` of a removal in the version `remover` applies to a `holder` of the other
+/// version: it has the same key, or it has the same name and `remover` has no key of that name left.
+/// If one is left, only a key was removed, and not the person.
+pub(super) fn removal_applies_to(record: &Removal, remover: &Contents, holder: &Removal) -> bool {
+    record.id == holder.id
+        || record.name == holder.name
             && remover.holders().all(|listed| listed.name() != holder.name)
 }

@@ -1,0 +1,129 @@
+//! Finds state files that need an earlier generation, but that no examined backend has.
+//!
+//! `tofu apply -state=FILE` writes such a *loose* file, and so does a user who makes a backup. A
+//! plain `rekey` does not cover it, and the retirement would make keyhost refuse it. A *generation*
+//! is one version of the team key's secret, which a state's metadata names.
+
+use std::cell::LazyCell;
+use std::path::{Path, PathBuf};
+
+use keyhost_secrets::message::{Message, message, shell_word};
+
+use super::Retirement;
+use crate::keys::team::metadata::GenerationRef;
+use crate::opentofu::inventory::Inventory;
+use crate::opentofu::state_resolution::gap::Suggestion;
+use crate::opentofu::state_resolution::lookup::Lookup;
+use crate::opentofu::state_resolution::resolver::file_metadata;
+use crate::opentofu::state_resolution::state_paths::StatePaths;
+use crate::opentofu::state_resolution::unreadable::Unreadable;
+use crate::opentofu::team_commands::key_files;
+use crate::paths::{canonical, directory_of, shown};
+
+impl Retirement<'_> {
+    /// Blocks the retirement with each state file in the `directories` that needs an earlier
+    /// generation, such as one that `tofu apply -state=FILE` wrote. Call this after
+    /// [`Retirement::examine`].
+    pub fn examine_files(&mut self, inventory: &Inventory<'_>, directories: &[PathBuf]) {
+        // While there are blockers, the files may include modules' own states. Those need a plain
+        // `rekey`, and not the advice below.
+        if !self.blockers.is_empty() {
+            return;
+        }
+
+        for top in directories {
+            let lookup = inventory.lookup(top);
+            let found = key_files::search(&lookup, top);
+            self.blockers.extend(found.directory_errors);
+
+            let files = found.state_files;
+            let states = LazyCell::new(|| StatePaths::read(&lookup, &files));
+            for path in &files {
+                if let Some(file) = Unreadable::at(path) {
+                    self.add_unreadable(&lookup, &states, &file);
+                    continue;
+                }
+
+                let generation = file_metadata(path).and_then(|stored| GenerationRef::of(&stored));
+                let Some(generation) = generation.filter(|own| self.retires(own)) else {
+                    continue;
+                };
+
+                // The file may be the local state of a module that has a copy of the key file.
+                let has_own_key = states
+                    .owners(path)
+                    .filter_map(|(site, workspace)| inventory.unit_at(site, &workspace))
+                    .any(|unit| self.other_file_accepts(&unit.loaded.config, &generation));
+                if !has_own_key {
+                    let blocker =
+                        self.loose_file_blocker(&lookup, &states, path, generation.number);
+                    self.blockers.push(blocker);
+                }
+            }
+        }
+    }
+
+    /// An unreadable state file blocks, unless its module has another configuration. Another team's
+    /// state may be private, so it causes only a warning.
+    fn add_unreadable(&mut self, lookup: &Lookup, states: &StatePaths, file: &Unreadable) {
+        let directory = directory_of(&file.path);
+        let declared = lookup.declared(&directory).unwrap_or_default();
+        let message = message!(
+            "{file}",
+            help = "make it readable; if it does not need this key, {}",
+            Suggestion::new(&declared, &directory).exclude_file(&file.path)
+        );
+
+        match self.module_with_other_config(lookup, states, &file.path) {
+            Some(_) => self.key.providers.user.warn_once(&message),
+            None => self.blockers.push(message),
+        }
+    }
+
+    /// The blocker for a state file that no examined backend has.
+    fn loose_file_blocker(
+        &self,
+        lookup: &Lookup,
+        states: &StatePaths,
+        path: &Path,
+        generation: u32,
+    ) -> Message {
+        // `state rotate` would refuse to give another configuration's state this key.
+        let name = shown(path);
+        let command = match self.module_with_other_config(lookup, states, path) {
+            Some(module) => format!("rekey --migrate-from parent {}", shell_word(&shown(module))),
+            None => format!("state rotate {}", shell_word(&name)),
+        };
+
+        let directory = directory_of(path);
+        let declared = lookup.declared(&directory).unwrap_or_default();
+        let blocker = message!(
+            "{name} uses generation {generation}, and a plain `rekey` does not cover that file",
+            help = "run `keyhost {command}`; if the file is only a backup, delete it or {}",
+            Suggestion::new(&declared, &directory).exclude_file(path)
+        );
+
+        // If the working directory is a module whose backend locations have their own variables,
+        // `state rotate` uses those of the initialized one, which may select another key file.
+        let here = lookup
+            .declared(&canonical(Path::new("")))
+            .unwrap_or_default();
+        if self.key.varies() && here.locations.iter().any(|one| !one.var_files.is_empty()) {
+            return blocker.help("before you rotate a file here, run `keyhost exec -- tofu init -reconfigure` with the backend settings of this key's environment");
+        }
+        blocker
+    }
+
+    /// The module whose state a file is, if that module has another configuration.
+    fn module_with_other_config<'s>(
+        &self,
+        lookup: &Lookup,
+        states: &'s StatePaths,
+        path: &Path,
+    ) -> Option<&'s Path> {
+        let module = states.module_of(path)?;
+        let config = lookup.state_config(module, None).ok()??;
+        (directory_of(&config) != canonical(self.key.providers.config.directory()))
+            .then_some(module)
+    }
+}

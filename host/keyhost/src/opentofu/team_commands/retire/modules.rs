@@ -1,0 +1,242 @@
+//! Finds the workspaces of a module that a retirement affects, and decides whether those that
+//! cannot be examined block it.
+//!
+//! That depends on the module's [`Use`] of the key file:
+//!
+//! | Use | The module has the key file | An obstacle |
+//! |---|---|---|
+//! | `Own`, `Inherited` | For states, in its own or a parent's configuration | Blocks |
+//! | `Unseen` | Possibly, in settings that `TF_ENCRYPTION` has replaced | Blocks |
+//! | `OnRequest` | Only with `--migrate-from parent`, as it has its own key | Warns at most |
+//! | `Declared` | In its configuration, but not for states | Warns |
+//!
+//! An *obstacle* is an error, or a [`Gap`]: evidence that the search may have missed a state. The
+//! use is first worked out for the module as a whole, for any workspace and variables, and then for
+//! each workspace, because each may select another key file.
+
+use std::path::Path;
+
+use keyhost_config::workspace;
+use keyhost_secrets::message::{Explain, Message, message, shell_word};
+use keyhost_secrets::shown_text::sanitize;
+
+use super::Retirement;
+use super::state::WorkspaceState;
+use crate::error::{Error, Result};
+use crate::opentofu::inventory::users::Use;
+use crate::opentofu::inventory::{Entry, Gap, Inventory, Location, Verdict};
+use crate::opentofu::runner::module::Module;
+use crate::opentofu::state_resolution::gap::Sign;
+use crate::opentofu::state_resolution::neighbour::is_neighbour;
+use crate::paths::{canonical, module_name, shown};
+
+/// Why a module's states could not all be examined.
+struct Obstacles {
+    gaps: Vec<Gap>,
+    failure: Option<Error>,
+}
+
+impl Retirement<'_> {
+    /// Examines the states of one inventory entry, if they might use this team key. Returns a
+    /// warning if they cannot be checked but need not block the retirement.
+    pub fn examine(&mut self, inventory: &mut Inventory<'_>, entry: Entry) -> Option<String> {
+        self.examine_with_advice(inventory, entry, str::to_owned)
+    }
+
+    /// Like [`Retirement::examine`]. `complete` adapts each line of advice in the entry's error,
+    /// whose commands are meant for the module's directory.
+    #[doc(hidden)]
+    pub fn examine_with_advice(
+        &mut self,
+        inventory: &mut Inventory<'_>,
+        entry: Entry,
+        complete: impl Fn(&str) -> String,
+    ) -> Option<String> {
+        if matches!(entry.verdict, Verdict::Skipped(_)) && entry.gaps.is_empty() {
+            return None;
+        }
+
+        let source = canonical(&entry.directory);
+        let name = module_name(&source);
+        let usage = inventory.use_of(&entry, self.selected_file());
+        let obstacles = match usage {
+            Use::None => return None,
+            // The states cannot be judged without the settings that were replaced.
+            Use::Unseen => Obstacles {
+                gaps: vec![Gap::new(&source, Sign::Overridden)],
+                failure: None,
+            },
+            Use::Own | Use::Inherited | Use::OnRequest | Use::Declared => {
+                self.examine_module(inventory, entry.verdict, entry.gaps, &name)
+            }
+        };
+
+        // A state that was found to need an earlier generation has become a blocker in any case.
+        // What remains is whether those that could not be examined block too.
+        match usage {
+            Use::OnRequest => return self.own_key_warning(&name, obstacles),
+            Use::Declared => return self.plans_only_warning(&name, obstacles),
+            _ => {}
+        }
+
+        let mut blockers: Vec<_> = obstacles.gaps.iter().map(Gap::explain).collect();
+        if let Some(error) = obstacles.failure {
+            blockers.push(failure_blocker(&error, &name, &source, complete));
+        }
+        for mut blocker in blockers {
+            // The usual advice assumes that the module uses keyhost, which a *neighbour* does not.
+            if usage != Use::Unseen && is_neighbour(&inventory.lookup(&entry.directory), &source) {
+                blocker = blocker.without_help().help(self.neighbour_advice());
+            }
+            self.blockers.push(blocker);
+        }
+        None
+    }
+
+    /// Examines a module's states if the inventory could tell where they are, and adds what went
+    /// wrong to the `gaps` that the inventory found.
+    fn examine_module(
+        &mut self,
+        inventory: &Inventory<'_>,
+        verdict: Verdict,
+        mut gaps: Vec<Gap>,
+        name: &str,
+    ) -> Obstacles {
+        let mut failure = None;
+        match verdict {
+            Verdict::Skipped(_) => {}
+            Verdict::Covered(location) => match self.examine_location(inventory, &location, name) {
+                Ok(gap) => gaps.extend(gap),
+                Err(error) => failure = Some(error),
+            },
+            Verdict::Unknown(error) => failure = Some(error),
+        }
+        Obstacles { gaps, failure }
+    }
+
+    /// For a module that reads this key only with `--migrate-from parent`. Its gaps are ignored. A
+    /// failure is only a warning, because this user may have no access to another team's backend.
+    fn own_key_warning(&self, name: &str, obstacles: Obstacles) -> Option<String> {
+        let failure = obstacles.failure?.explain();
+        let file = self.key.block.name();
+        let warning = message!(
+            "cannot check whether {name} has moved from {file} to its own key",
+            cause = failure.summary()
+        );
+        Some(warning.to_string())
+    }
+
+    /// For a module that has this key, but not for states. A team that encrypts only plans has
+    /// never had to make its states reachable for keyhost, so an obstacle is only a warning.
+    fn plans_only_warning(&self, name: &str, obstacles: Obstacles) -> Option<String> {
+        let obstacle = match obstacles.failure {
+            Some(error) => error.explain(),
+            None => obstacles.gaps.first()?.explain(),
+        };
+        let file = self.key.block.name();
+        let warning = message!(
+            "cannot check whether {name} has a state that still uses {file}",
+            cause = obstacle.summary()
+        );
+        Some(warning.to_string())
+    }
+
+    /// Examines each workspace of a *location*, which is one set of backend settings. One gap is
+    /// enough to block, so at most one is returned.
+    fn examine_location(
+        &mut self,
+        inventory: &Inventory<'_>,
+        location: &Location,
+        name: &str,
+    ) -> Result<Option<Gap>> {
+        let module = inventory.open(location)?;
+        let (workspaces, incomplete_list) = module.list_workspaces()?;
+        // A `*` in the declared settings should apply to at least one of the workspaces.
+        let unmatched_wildcard = module.wildcard_gap(&workspaces);
+
+        let mut affected = Vec::new();
+        let mut has_state = false;
+        for workspace in workspaces {
+            let name = match workspace.as_str() {
+                workspace::DEFAULT => name.to_owned(),
+                other => format!("{name} (workspace {})", sanitize(other)),
+            };
+            let state = self.examine_workspace(&module, &workspace, &name)?;
+            if state != WorkspaceState::Unaffected {
+                has_state |= state == WorkspaceState::Present;
+                affected.push(workspace);
+            }
+        }
+
+        self.add_unlisted_workspace(&module, &mut affected)?;
+        if !affected.is_empty() && !has_state {
+            self.empty_locations += 1;
+        }
+
+        let no_state = self.check_declared_location(&module, &affected);
+        Ok(no_state.or(unmatched_wildcard).or(incomplete_list))
+    }
+
+    /// With a key file per workspace, the backend may not list this file's workspace at all. If no
+    /// listed one is `affected`, the workspace that selected the key file counts, as having no state.
+    fn add_unlisted_workspace(
+        &mut self,
+        module: &Module<'_>,
+        affected: &mut Vec<String>,
+    ) -> Result<()> {
+        let site = module.unit(workspace::DEFAULT)?.site;
+        let agent = module.runner.agent();
+        let selected = agent
+            .environment()
+            .workspace(self.key.providers.config.directory());
+        let is_own = |unit| self.use_by(agent, &unit) == Use::Own;
+        if !affected.is_empty() || !module.unit(&selected).is_ok_and(is_own) {
+            return Ok(());
+        }
+
+        module.note_empty(&selected);
+        affected.push(selected.clone());
+
+        let declared = agent.resolver.lookup.declared(site.source())?;
+        let gap = site
+            .backend
+            .state_path(&selected)
+            .and_then(|path| Gap::of_absent_state(&declared, site.source(), path));
+        self.absent_local_states
+            .extend(gap.as_ref().map(Gap::explain));
+        Ok(())
+    }
+
+    /// Returns a gap if a location from a `states` block has no state in the `affected` workspaces,
+    /// since its settings may be wrong. One that may just not be deployed yet gets a warning.
+    fn check_declared_location(&self, module: &Module<'_>, affected: &[String]) -> Option<Gap> {
+        // `module` has noted each workspace that had no state. With a `*` in the settings, only the
+        // workspaces to which it applies can tell whether the settings are right.
+        let gap = module.take_empty_gap(&module.telling_workspaces(affected))?;
+        if gap.may_be_undeployed() {
+            self.key.providers.user.warn_once(&gap.explain());
+            return None;
+        }
+        Some(gap)
+    }
+}
+
+/// The blocker for the module in `source`, which could not be examined because of `error`.
+fn failure_blocker(
+    error: &Error,
+    name: &str,
+    source: &Path,
+    complete: impl Fn(&str) -> String,
+) -> Message {
+    let plain = message!("{name}: ", then = error).or_help(error.help());
+    if !error.may_suggest_team_command() {
+        return plain.map_advice(complete);
+    }
+
+    // The error may be about another key file than the one that this command's options select, so
+    // a suggested `team` command could act on the wrong file.
+    let module = shell_word(&shown(source));
+    plain.without_help().help(format!(
+        "run `keyhost status {module}`, and follow its advice"
+    ))
+}

@@ -1,0 +1,262 @@
+//! Decides whether one workspace's state blocks a retirement.
+//!
+//! The [parent module](super) defines *generation*, *neighbour* and the *edited* configuration,
+//! whose fallbacks are about to be removed. What a state must show depends on its configured key:
+//!
+//! | Its configuration has | The state blocks if it |
+//! |---|---|
+//! | This key file | Has any problem that `status` reports |
+//! | Another key | Still uses a generation that is being retired, or may need a removed fallback |
+//! | This key file, but not for states | Still uses such a generation |
+//! | Nothing, as it is a neighbour's | Is encrypted, while fallbacks are being removed |
+
+use std::path::Path;
+
+use keyhost_config::target::TargetName;
+use keyhost_secrets::message::{Message, message};
+
+use super::{Retirement, recovery_advice};
+use crate::error::Result;
+use crate::keys::state::fallbacks;
+use crate::keys::team::TeamBlock;
+use crate::keys::team::file::KeyFile;
+use crate::opentofu::agent::{Agent, Session};
+use crate::opentofu::inventory::users::Use;
+use crate::opentofu::runner::module::Module;
+use crate::opentofu::state_resolution::resolver::Unit;
+use crate::opentofu::status::{Status, own_block};
+use crate::paths::{module_name, shown};
+
+/// What [`Retirement::examine_workspace`] found.
+#[derive(PartialEq)]
+pub(super) enum WorkspaceState {
+    /// The retirement does not affect the workspace.
+    Unaffected,
+    Absent,
+    Present,
+}
+
+impl Retirement<'_> {
+    /// Records the blockers and fallbacks of one workspace's state.
+    pub(super) fn examine_workspace(
+        &mut self,
+        module: &Module<'_>,
+        workspace: &str,
+        name: &str,
+    ) -> Result<WorkspaceState> {
+        let agent = module.runner.agent();
+        let unit = module.unit(workspace)?;
+        let usage = self.use_by(agent, &unit);
+        if usage == Use::None {
+            return Ok(WorkspaceState::Unaffected);
+        }
+
+        let session = agent.session(&unit.loaded);
+        let status = module.compare(workspace, &session)?;
+        if usage == Use::Declared {
+            self.examine_without_state_block(name, &status, &session);
+        } else if status.is_foreign {
+            // This is set only for a neighbour's state whose metadata shows no team key.
+            self.examine_neighbour(name, &status);
+        } else {
+            match team_of_states(&session)? {
+                Some(team) if self.selected_file().has_path(&team.path) => {
+                    self.examine_with_this_key(name, &status, &session, agent, &unit);
+                }
+                team => self.examine_with_other_key(name, &status, &session, team.as_ref())?,
+            }
+        }
+
+        Ok(if status.exists {
+            WorkspaceState::Present
+        } else {
+            WorkspaceState::Absent
+        })
+    }
+
+    /// How a state uses this key file with its own variables and workspace, and no others.
+    pub(super) fn use_by(&self, agent: &Agent, unit: &Unit) -> Use {
+        let in_any_variant = false;
+        self.selected_file().use_by(agent, unit, in_any_variant)
+    }
+
+    /// The configuration has this key, but not for states. It may always have encrypted only plans,
+    /// or have lost its `state` block. Only the state can tell.
+    fn examine_without_state_block(&mut self, name: &str, status: &Status, session: &Session) {
+        if let Some(generation) = self.retiring_generation(status, session) {
+            self.blockers.push(message!(
+                "{name}: its state uses generation {generation}, but {} no longer encrypts states with this key",
+                shown(session.path()),
+                help = "restore the `state` block that used this key, then run `keyhost rekey`"
+            ));
+        }
+    }
+
+    /// A neighbour's state that shows no team key needs no generation. But if it is encrypted,
+    /// nothing shows that it does not need a fallback that is being removed.
+    fn examine_neighbour(&mut self, name: &str, status: &Status) {
+        if status.encrypted && self.edited.is_some() {
+            let blocker = message!("{name}: its state may need a fallback");
+            self.blockers.push(blocker.help(self.neighbour_advice()));
+        }
+    }
+
+    /// A state that is configured with this key file must match its configuration, and its module
+    /// must accept no data from outside the team.
+    fn examine_with_this_key(
+        &mut self,
+        name: &str,
+        status: &Status,
+        session: &Session,
+        agent: &Agent,
+        unit: &Unit,
+    ) {
+        if status.exists {
+            self.states += 1;
+        }
+        self.add_problems(name, status, unit.site.source());
+        self.add_forgeable_fallbacks(session);
+
+        // An `encryption` block in the module's `.tf` files can accept data that `keyhost.hcl`
+        // rejects, which bypasses the team key as a fallback does.
+        if let Some(problem) = own_block::problem(agent, unit) {
+            self.add_fallback(message!(
+                "{}: ",
+                module_name(unit.site.source()),
+                then = problem
+            ));
+        }
+    }
+
+    /// A state that is configured with another key must have moved to that key. `team` is its
+    /// block, if it is a team key too.
+    fn examine_with_other_key(
+        &mut self,
+        name: &str,
+        status: &Status,
+        session: &Session,
+        team: Option<&TeamBlock>,
+    ) -> Result<()> {
+        // The edited configuration may select a key file per environment. Otherwise this is a
+        // module with its own key, whose state may still have that of a parent directory.
+        if self.is_edited(session) && may_not_have_moved_to(team, status) {
+            self.blockers.push(message!(
+                "{name}: the state in {} may still need a fallback",
+                status.location,
+                help = "all key files of a configuration share its fallbacks, so have a member of that state's team run `rekey` first"
+            ));
+        } else if self.retiring_generation(status, session).is_some()
+            || self.may_use_removed_fallback(status, session)?
+        {
+            self.blockers.push(message!(
+                "{name}: it has not moved to its own key",
+                help = "run `keyhost rekey --migrate-from parent` there"
+            ));
+        }
+        Ok(())
+    }
+
+    fn is_edited(&self, session: &Session) -> bool {
+        self.edited.as_deref() == Some(session.identity())
+    }
+
+    /// Whether a state that is configured with another key may still be encrypted with one of the
+    /// fallbacks that are being removed.
+    fn may_use_removed_fallback(&self, status: &Status, session: &Session) -> Result<bool> {
+        // A state with a team key is judged by its generation instead.
+        let has_key_metadata = !status.providers.is_empty();
+        let has_team_key = status.readers.generation.is_some();
+        if self.edited.is_none() || !has_key_metadata || has_team_key {
+            return Ok(false);
+        }
+
+        // If this user could decrypt the state, `has_other_key` says whether that took a fallback
+        // or another configuration.
+        if status.method.is_some() {
+            return Ok(status.has_other_key);
+        }
+
+        // Otherwise the state counts as moved if it has metadata of the module's own key provider.
+        let decision = session.providers().decide(&TargetName::State)?;
+        let Some(own) = decision.writer().own_provider() else {
+            return Ok(true);
+        };
+        let own = session.config().metadata_key(own)?;
+        Ok(!status.providers.iter().any(|stored| *stored == own))
+    }
+
+    /// The number of a state's generation, if no key file would accept it after the retirement.
+    fn retiring_generation(&self, status: &Status, session: &Session) -> Option<u32> {
+        let own = status.readers.generation?;
+        (self.retires(&own) && !self.other_file_accepts(session.config(), &own))
+            .then_some(own.number)
+    }
+
+    /// Blocks the retirement with each problem of a state of the module in `directory`.
+    fn add_problems(&mut self, name: &str, status: &Status, directory: &Path) {
+        for problem in &status.problems {
+            let problem = message!("{name}: ", then = Message::parse(problem));
+            let blocker = if status.is_retired() {
+                problem.without_help().help(recovery_advice(directory))
+            } else if status.encrypted {
+                problem.or_help(Some("run `keyhost rekey` on these directories"))
+            } else {
+                problem.help("review the state, then run `keyhost rekey --migrate-from unencrypted` on its directory")
+            };
+            self.blockers.push(blocker);
+        }
+    }
+
+    /// Records a configuration's forgeable fallbacks, unless the caller is going to remove them.
+    fn add_forgeable_fallbacks(&mut self, session: &Session) {
+        if self.is_edited(session) {
+            return;
+        }
+
+        let config = shown(session.path());
+        for fallback in fallbacks::forgeable(session.providers()) {
+            self.add_fallback(message!(
+                "{config}: {}",
+                fallbacks::describe(&fallback),
+                help = "remove the fallback, as `keyhost team retire --remove-fallbacks` does in that file's directory"
+            ));
+        }
+    }
+
+    fn add_fallback(&mut self, problem: Message) {
+        if !self.fallbacks.contains(&problem) {
+            self.fallback_texts.push(problem.to_string());
+            self.fallbacks.push(problem);
+        }
+    }
+}
+
+/// The team key that a configuration encrypts states with, if any.
+fn team_of_states(session: &Session) -> Result<Option<TeamBlock>> {
+    let providers = session.providers();
+    providers
+        .decide(&TargetName::State)?
+        .team
+        .map(|address| TeamBlock::evaluate(&providers.blocks, &address))
+        .transpose()
+}
+
+/// Whether a state that is configured with a `team` key may not be encrypted with it yet. This user
+/// may be unable to unlock that key file, so it is enough that the file lists the state's
+/// generation.
+fn may_not_have_moved_to(team: Option<&TeamBlock>, status: &Status) -> bool {
+    let Some(team) = team else {
+        return false;
+    };
+    if !status.exists {
+        return false;
+    }
+
+    let has_generation = |file: KeyFile| {
+        status
+            .readers
+            .generation
+            .is_some_and(|generation| file.contents.has(&generation))
+    };
+    status.has_other_key || !KeyFile::read(&team.path).is_ok_and(has_generation)
+}
