@@ -349,7 +349,7 @@ impl<'a> KeyProviders<'a> {
         address: &Address,
         generate: impl FnOnce(&Address) -> Result<T> + Send,
     ) -> Result<T> {
-        if self.is_remote() {
+        if self.has_agent() {
             let key = generate(address)?;
             // The agent confirms its own secrets before it returns a new key. But it declines an
             // encrypt-only key, which then comes from the secrets that this process has read.
@@ -451,7 +451,7 @@ impl<'a> KeyProviders<'a> {
     }
 
     /// Whether an agent is available to answer this process's requests.
-    pub(super) fn is_remote(&self) -> bool {
+    pub(super) fn has_agent(&self) -> bool {
         self.remote
             .as_ref()
             .is_some_and(|remote| remote.is_available())

@@ -324,7 +324,7 @@ impl<'a> StateEncryption<'a> {
             super::overridden::check(self.providers)?;
         }
         if let Some(provider) = method.key_provider() {
-            super::team::branch::check(self.providers, provider)?;
+            super::team::branch::check_removals(self.providers, provider)?;
         }
 
         method::new_key(method.keys(), self.providers).map_err(|cause| Error::NoKey {

@@ -95,7 +95,7 @@ pub(crate) struct Teams {
     attempts: Mutex<Attempts>,
     /// Whether data of a retired generation is decrypted. See [`KeyProviders::allow_retired`].
     pub(crate) allows_retired: bool,
-    /// The results of [`branch::check`], so that Git runs once for many files.
+    /// The results of [`branch::check_removals`], so that Git runs once for many files.
     outdated: Mutex<BTreeMap<Address, Option<branch::Outdated>>>,
     /// The results of [`branch::nearer_file`], by module.
     nearer: Mutex<BTreeMap<(Address, PathBuf), Option<branch::Outdated>>>,
@@ -400,7 +400,7 @@ pub(crate) fn require_own_access(providers: &KeyProviders<'_>, address: &Address
         return Ok(());
     };
     // An enclosing agent may hold variables that this process lacks.
-    if providers.is_remote() {
+    if providers.has_agent() {
         return Ok(());
     }
 

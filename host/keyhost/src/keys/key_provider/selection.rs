@@ -24,7 +24,7 @@ use super::KeyProviders;
 use super::class::Class;
 use super::resolve::Implementation;
 
-pub(crate) use advice::{SELECT_BY_STATE, before_rekey, no_selection, variable_advice};
+pub(crate) use advice::{SELECT_BY_STATE, before_rekey, constant_variable_advice, variable_advice};
 
 /// A server, namespace or account that a provider takes from the environment.
 pub(crate) struct Setting {

@@ -11,7 +11,7 @@
 //! | Function | Looks for | Called for |
 //! |---|---|---|
 //! | [`outdated`] | Both | A key that `tofu` requests, and a state that `rekey` is about to write |
-//! | [`check`] | A removal | A state or plan that keyhost encrypts itself |
+//! | [`check_removals`] | A removal | A state or plan that keyhost encrypts itself |
 //! | [`nearer_file`] | A nearer file | A module's state that `keyhost state` writes |
 //!
 //! The default branch's files are not authenticated, so only `strict` turns the warning into an
@@ -49,7 +49,7 @@ pub(crate) struct Outdated {
 
 /// Warns or fails if the key file behind the provider at `address` lacks a removal. The result is
 /// cached, so that Git runs once for many files.
-pub(crate) fn check(providers: &KeyProviders<'_>, address: &Address) -> Result<()> {
+pub(crate) fn check_removals(providers: &KeyProviders<'_>, address: &Address) -> Result<()> {
     let outdated = lock(&providers.teams.outdated)
         .entry(address.clone())
         .or_insert_with(|| Checkout::of(providers, address)?.missing_removal())

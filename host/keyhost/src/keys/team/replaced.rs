@@ -41,7 +41,7 @@ struct FormerEntry {
 
 /// Makes the note for a member who leaves. A public key needs none, because its fingerprint
 /// identifies it. A provider's address does not: it stays the same when the passphrase changes.
-pub(crate) fn note(old: &Member, new_secret: &Secret) -> Result<Option<Vec<u8>>> {
+pub(crate) fn seal_note(old: &Member, new_secret: &Secret) -> Result<Option<Vec<u8>>> {
     let Holder::Provider(key) = &old.holder else {
         return Ok(None);
     };
@@ -57,7 +57,7 @@ pub(crate) fn note(old: &Member, new_secret: &Secret) -> Result<Option<Vec<u8>>>
 
 /// If the key that the provider at `address` has now must be refused, returns the number of the
 /// generation with which it left the team. `secrets` has the secret of each generation.
-pub(crate) fn generation_of(
+pub(crate) fn replaced_in_generation(
     providers: &KeyProviders<'_>,
     address: &Address,
     contents: &Contents,

@@ -278,7 +278,7 @@ impl TeamKey<'_> {
         contents: &Contents,
         secrets: &[Secret],
     ) -> Result<()> {
-        match replaced::generation_of(self.providers, address, contents, secrets) {
+        match replaced::replaced_in_generation(self.providers, address, contents, secrets) {
             None => Ok(()),
             Some(number) => Err(refused(message!(
                 "your passphrase or key for {address} was replaced in generation {number}",

@@ -129,7 +129,7 @@ impl Departure<'_> {
             let notes = &mut draft.contents.generations[last].notes;
             notes
                 .replaced
-                .extend(replaced::note(entry, &draft.secrets[last])?);
+                .extend(replaced::seal_note(entry, &draft.secrets[last])?);
         }
         Ok(())
     }

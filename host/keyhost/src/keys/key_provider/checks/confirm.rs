@@ -49,7 +49,7 @@ use verifier::Verifier;
 pub(crate) fn confirm_all(providers: &KeyProviders<'_>) -> Result<()> {
     confirm_store_secrets(providers)?;
     // `key_secrets` includes those of methods. An agent confirms the secrets behind its own keys.
-    if providers.config.key_secrets()?.is_empty() || providers.is_remote() {
+    if providers.config.key_secrets()?.is_empty() || providers.has_agent() {
         return Ok(());
     }
 

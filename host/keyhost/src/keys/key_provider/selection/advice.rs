@@ -22,7 +22,7 @@ const DEFAULT_WORKSPACE: &str = r#"the default workspace needs a key too, as in 
 
 /// How to satisfy the checks for variables that select the key, if the variable `name` is not meant
 /// to select one of several keys. They ignore literals and secret variables.
-pub(crate) fn no_selection(providers: &KeyProviders<'_>, name: &str) -> String {
+pub(crate) fn constant_variable_advice(providers: &KeyProviders<'_>, name: &str) -> String {
     let literal = "if the variable has only one value, replace it with a literal";
     let config = providers.config;
     let blocks: Vec<_> = writer(providers, &TargetName::State)
@@ -51,7 +51,7 @@ pub(crate) fn no_selection(providers: &KeyProviders<'_>, name: &str) -> String {
 pub(crate) fn before_rekey(providers: &KeyProviders<'_>, name: &str) -> String {
     format!(
         "var.{name} selects the key, and a rekey would give its one value to every state; first {SELECT_BY_STATE}; {}",
-        no_selection(providers, name)
+        constant_variable_advice(providers, name)
     )
 }
 

@@ -27,7 +27,8 @@ use keyhost_secrets::message::{Message, message};
 
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::selection::{
-    self, BAO_NAMESPACE, SELECT_BY_STATE, is_secret, no_selection, plain_variables, writer,
+    self, BAO_NAMESPACE, SELECT_BY_STATE, constant_variable_advice, is_secret, plain_variables,
+    writer,
 };
 use crate::keys::overridden::replaced_attribute;
 use crate::keys::team::branch::{self, Outdated};
@@ -207,7 +208,7 @@ impl Doubts {
                     "var.{name} selects the new key, and is not from that state's `var_files`"
                 ),
                 help = "{SELECT_BY_STATE}; {}",
-                no_selection(comparison.providers, name)
+                constant_variable_advice(comparison.providers, name)
             )
         };
 
