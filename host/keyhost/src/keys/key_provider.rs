@@ -277,7 +277,7 @@ impl<'a> KeyProviders<'a> {
     /// The key of existing data, for another program. Refuses a key that would make guessing the
     /// passphrase cheap, alone or together with an earlier key.
     ///
-    /// Unlike [`KeyProviders::decryption_key`], this tries the provider if a recovery identity fails.
+    /// If a recovery identity is set but fails, this also tries the provider.
     ///
     /// # Errors
     /// [`Error::Metadata`] if the key is refused.

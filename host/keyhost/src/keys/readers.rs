@@ -55,8 +55,8 @@ pub struct Readers {
     /// For each of `recipients`, the metadata key of its provider, or [`TEAM`].
     ///
     /// This list may be shorter: `status` and `reader_changes` append a team's members only to
-    /// `recipients`, and those count as [`TEAM`]. Nothing stops a caller from removing or reordering
-    /// `recipients`, but the providers would then be wrong.
+    /// `recipients`, and those count as [`TEAM`]. Nothing stops a caller from removing or
+    /// reordering `recipients`, but the providers would then be wrong.
     #[serde(skip)]
     pub(crate) providers: Vec<String>,
     /// Whether labels name each recipient's provider, because there are several.

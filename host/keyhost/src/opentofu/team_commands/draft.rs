@@ -237,7 +237,7 @@ impl TeamKey<'_> {
         }
 
         // This refuses a classical key for a post-quantum team, and returns a warning if a key type
-        // needs a newer keyhost. A provider that is not new can bring such keys as `age` recipients.
+        // needs a newer keyhost. A listed provider can bring such keys too, as `age` recipients.
         let has_provider = file.contents.providers().next().is_some();
         let upgrade_warning = if has_new_holder || has_provider {
             self.check_key_types(earlier, &file.contents)?
@@ -316,7 +316,7 @@ impl Lock {
 ///
 /// Adding or removing one of them starts a generation, which would fail because of the others. So
 /// the advice names them all in one command, with those that the refused command had `replaced`.
-/// If one is gone, `add` cannot succeed, so all have to be removed together and the rest added back.
+/// If one is gone, `add` cannot succeed, so all must be removed together and the rest added back.
 fn unusable_providers(changed: &[(&Member, Message)], replaced: &[String]) -> Error {
     let addresses: Vec<_> = changed
         .iter()

@@ -258,7 +258,7 @@ fn refuse_varying(providers: &KeyProviders<'_>, address: &Address, text: &str) -
         let may_differ = if !is_secret(name) {
             true
         } else if providers.blocks.derives_keys(address) {
-            // A passphrase has to come from a variable, so that alone is no evidence of several keys.
+            // A passphrase has to come from a variable, so that alone does not show several keys.
             !is_fixed(config, config.attribute_variables(address, name), text)?
         } else {
             // The secret is only a credential, such as a KMS token.

@@ -96,7 +96,7 @@ impl KeyProviders<'_> {
         }
 
         for address in &selection.aliases {
-            // The provider learns the ARN when it creates a key. If it cannot, there is no ARN to show.
+            // The provider learns the ARN when it creates a key. Otherwise there is none to show.
             if self.new_key(address).is_ok()
                 && let Ok((explanation, _)) = self.explain(address, &Purpose::Encrypt)
             {

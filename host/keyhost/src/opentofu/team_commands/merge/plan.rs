@@ -219,7 +219,7 @@ impl MergedHolders {
 }
 
 /// Whether a `record` of a removal in the version `remover` applies to a `holder` of the other
-/// version: it has the same key, or it has the same name and `remover` has no key of that name left.
+/// version: it has the same key, or the same name if `remover` has no key of that name left.
 /// If one is left, only a key was removed, and not the person.
 pub(super) fn removal_applies_to(record: &Removal, remover: &Contents, holder: &Removal) -> bool {
     record.id == holder.id

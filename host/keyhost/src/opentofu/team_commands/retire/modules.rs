@@ -178,7 +178,8 @@ impl Retirement<'_> {
     }
 
     /// With a key file per workspace, the backend may not list this file's workspace at all. If no
-    /// listed one is `affected`, the workspace that selected the key file counts, as having no state.
+    /// listed one is `affected`, the selected workspace counts as affected and without a state,
+    /// provided that it has this key file.
     fn add_unlisted_workspace(
         &mut self,
         module: &Module<'_>,

@@ -124,7 +124,7 @@ impl<'a> JointEvidence<'a> {
         // Reason 3 needs both versions, because either branch may have handed out an old secret.
         match (one.standing(generation), two.standing(generation)) {
             (Absent | Withheld, Absent | Withheld) => true,
-            // One version has lost the note, but the other may still have it, if it has the removal.
+            // One version has lost the note. The other vouches for it, if it has the removal.
             (AcceptedWithoutNote, Withheld) => two.progress != Progress::Missing,
             (Withheld, AcceptedWithoutNote) => one.progress != Progress::Missing,
             _ => false,
