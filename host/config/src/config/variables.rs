@@ -4,6 +4,8 @@
 //! differs between keyhost and `tofu`, a state gets the wrong key. This file supplies the facts for
 //! the checks against that, and the `keyhost` crate decides whether to warn or refuse.
 //!
+//! Every question about what an attribute depends on also follows its local values.
+//!
 //! A *location* is one set of backend settings. A `states` block may declare `var_files` for each
 //! location, which then set the configuration's variables.
 
@@ -15,7 +17,8 @@ use super::Config;
 use crate::language::origin::{self, Origin};
 use crate::parse::reference::Address;
 
-/// The attributes of key providers that name a key. Messages and metadata show their values.
+/// The attributes of key providers that name a key. Messages and metadata show their values. Only
+/// [`Config::is_public`] uses this list, so an attribute that it lacks merely keeps a value hidden.
 const KEY_NAMES: [(&str, &[&str]); 6] = [
     ("age", &["recipients_file"]),
     ("aws_kms", &["kms_key_id", "region"]),
@@ -48,7 +51,8 @@ impl Config {
             && !self.member_only_variables().contains(name)
     }
 
-    /// Whether the variable `name` has a value here, which may differ from its value in `other`.
+    /// Whether the variable `name` has a value here, and another value or none in `other`. False
+    /// unless both configurations declare it.
     #[doc(hidden)]
     pub fn has_other_value(&self, name: &str, other: &Self) -> bool {
         self.scope
@@ -65,7 +69,8 @@ impl Config {
     }
 
     /// Where `tofu` gets a variable from, unless its value is known to be this configuration's.
-    /// `tofu` runs in `module` with `options`, and `environment` is its `TF_VAR_` value.
+    /// `tofu` runs in `module` with `options`, and `environment` is its `TF_VAR_` value. Without a
+    /// `module`, no `terraform.tfvars` or other file of a module is considered.
     #[doc(hidden)]
     pub fn conflicting_origin(
         &self,
@@ -99,7 +104,7 @@ impl Config {
 
     /// Whether the configuration uses `path.cwd`, and gets its own directory where a `tofu` in
     /// `module` would get another. That happens if one `keyhost.hcl` serves the modules below it,
-    /// because keyhost then evaluates it as if it ran beside that file.
+    /// because keyhost then evaluates it as if it ran beside that file. `module` must be canonical.
     #[doc(hidden)]
     pub fn has_other_cwd(&self, module: &Path) -> bool {
         if !self.uses_cwd {
@@ -113,8 +118,9 @@ impl Config {
             return false;
         }
 
-        let cwd = self.context().working_directory.clone();
-        cwd.or_else(|| env::current_dir().ok()) == Some(own)
+        let evaluated_in = self.context().working_directory.clone();
+        let path_cwd = evaluated_in.or_else(|| env::current_dir().ok());
+        path_cwd == Some(own)
     }
 
     /// Whether the `var_files` of the state's location set a variable of the configuration.
@@ -250,8 +256,8 @@ impl Config {
             }
         }
 
-        // If the variable only chooses names, it is no secret. If it has another use too, it may be
-        // one, so its value is shown only if a name already reveals that text.
+        // If the variable only chooses names, it is no secret. If a plugin block has another use for
+        // it, it may be one, so its value is shown only if a name already reveals that text.
         names
             .iter()
             .filter_map(|name| name.as_str())

@@ -7,7 +7,11 @@
 //! OpenTofu also gives an invalid expression a type, which matters: `true ? 1 : "a${[][0]}"` is the
 //! string `"1"`. So each branch gives its failure the type that HCL returns with the error. For
 //! HCL's `cty.DynamicVal`, that is [`Type::Any`]. If in doubt, use `None`, which makes an operator
-//! that needs the type report `Unsupported`.
+//! that needs the type report `Unsupported`. The original is HCL's `hclsyntax/expression.go`, and
+//! `tests/expressions` compares the results with `tofu console`.
+//!
+//! [`Failure::with_type`] replaces that type, and leaves an `Unsupported` as it is. Among results
+//! that are all needed, [`all`] lets an `Invalid` win, because OpenTofu then fails in any case.
 //!
 //! [`spend`] charges work to a budget of bytes, which bounds the time and memory of evaluation.
 
@@ -160,7 +164,8 @@ impl<'a> Interpreter<'a> {
             return Ok(());
         }
 
-        // The key of a set's element is the element.
+        // The key of a set's element is the element. Without a key name, any key will do, because
+        // no expression can refer to it.
         let (key_name, _) = names;
         let has_index = key_name.is_some() && !collection.kind().is(Collection::Set);
         for (index, element) in collection.elements()?.iter().enumerate() {
@@ -174,16 +179,24 @@ impl<'a> Interpreter<'a> {
         Ok(())
     }
 
+    /// Evaluates a loop's collection. A failure has the type of the whole loop.
+    fn loop_collection(&self, written: &Expression) -> Result<Value> {
+        self.evaluate(written).map_err(|failure| {
+            let has_no_elements = failure.kind().is_some_and(|kind| kind.family().is_none());
+            if has_no_elements {
+                // OpenTofu cannot loop over this type, and stops.
+                failure.with_type(Type::Any)
+            } else {
+                // OpenTofu may go on to visit the valid elements, which keyhost does not have.
+                failure.with_type(None)
+            }
+        })
+    }
+
+    /// Follows HCL's `ForExpr.Value`.
     fn for_expression(&self, written: &ForExpr) -> Result<Value> {
         let names = (&written.intro.key_var, &written.intro.value_var);
-        let collection = self
-            .evaluate(&written.intro.collection_expr)
-            .map_err(|failure| match failure.kind() {
-                // OpenTofu cannot loop over this type, and stops.
-                Some(kind) if kind.family().is_none() => failure.with_type(Type::Any),
-                // OpenTofu may go on to visit the valid elements, which keyhost does not have.
-                _ => failure.with_type(None),
-            })?;
+        let collection = self.loop_collection(&written.intro.collection_expr)?;
 
         let is_kept = |scope: &Interpreter<'_>| match &written.cond {
             Some(condition) => scope.evaluate(&condition.expr)?.flag(),
@@ -258,6 +271,8 @@ impl<'a> Interpreter<'a> {
                 Err(Failure::Invalid(..)) => Ok(false.into()),
                 result => result.map(|_| true.into()),
             },
+            // A function refuses more inside `try`: some calls fail only in some versions of
+            // OpenTofu, and would then give another value.
             _ => functions::call(name, &all(arguments)?, self.is_in_try)
                 .map_err(|failure| failure.of(name)),
         }

@@ -5,7 +5,8 @@
 //! [`Failure::Invalid`] carries the type of its expression. That is [`Type::Any`] if OpenTofu does
 //! not know the type, and `None` if keyhost cannot tell what OpenTofu knows. Where such a `None`
 //! could change a value, keyhost *refuses* with [`Failure::Unsupported`], which `try` and `can`
-//! never catch.
+//! never catch. A refusal's type is always `None`, and [`Failure::with_type`], which replaces the
+//! type of an `Invalid`, leaves it as it is.
 
 use hcl_edit::expr::{BinaryOp, BinaryOperator, Conditional, Expression, UnaryOp, UnaryOperator};
 
@@ -110,6 +111,7 @@ fn decides(operand: &Result<Value>, decisive: bool) -> Result<bool> {
             Ok(is_true == decisive)
         }
         Err(failure) => match failure.kind() {
+            // The type is acceptable, so the other operand may still decide and hide this error.
             Some(Type::Any | Type::Bool) => Ok(false),
             // A template that fails may keep the text before its error, which OpenTofu would
             // convert to a Boolean. keyhost does not have that text.
@@ -133,7 +135,8 @@ pub(super) fn conditional(scope: &Interpreter<'_>, written: &Conditional) -> Res
     };
 
     let chosen = scope.evaluate(chosen);
-    // Results of the same type need no conversion.
+    // Results of the same type need no conversion. A valid result always has a type, so two `None`s
+    // cannot meet here.
     if condition.is_ok() && chosen.is_ok() && evident_type(other) == kind_of(&chosen) {
         return chosen;
     }
@@ -148,13 +151,8 @@ pub(super) fn conditional(scope: &Interpreter<'_>, written: &Conditional) -> Res
         failure.with_type(kinds.and_then(|(own, common)| own.converted(common).ok()))
     })?;
 
-    // OpenTofu may fail to convert a tuple or object with mixed elements to a list or map of
-    // another type. Inside `try` or `can`, that failure would give another value.
-    if scope.is_in_try
-        && !value.is_null()
-        && kind_of(&other).is_some_and(|kind| kind.element().is_some())
-        && value.kind().has_mixed_collections()
-    {
+    // Inside `try` or `can`, a failure that only OpenTofu has would give another value.
+    if scope.is_in_try && tofu_may_fail_to_convert(&value, &other) {
         return Err(unsupported(
             "a conditional with these types inside `try` or `can`",
         ));
@@ -175,13 +173,21 @@ pub(super) fn conditional(scope: &Interpreter<'_>, written: &Conditional) -> Res
     }
 }
 
+/// Whether the `other` result is a list, set or map, and OpenTofu may fail to convert the mixed
+/// elements of `chosen` to it. It does fail in `true ? [[], [1]] : toset([["x"]])`.
+fn tofu_may_fail_to_convert(chosen: &Value, other: &Result<Value>) -> bool {
+    !chosen.is_null()
+        && kind_of(other).is_some_and(|kind| kind.element().is_some())
+        && chosen.kind().has_mixed_collections()
+}
+
 /// The type to which a conditional converts its results, or `None` if keyhost cannot tell.
 fn common_type(chosen: &Result<Value>, other: &Result<Value>) -> Result<Option<Type>> {
     Ok(match (kind_of(chosen), kind_of(other)) {
         // The only value of type `Any` is a bare `null`, which takes the other result's type.
         (Some(Type::Any), kind) if chosen.is_ok() => kind,
         (kind, Some(Type::Any)) if other.is_ok() => kind,
-        // Beside a failure of type `Any`, OpenTofu converts nothing.
+        // Beside a failure of type `Any`, OpenTofu converts nothing, whatever the other type is.
         (Some(Type::Any), _) | (_, Some(Type::Any)) => Some(Type::Any),
         (Some(a), Some(b)) => Some(unify(&[a, b]).map_err(|failure| failure.of("conditional"))?),
         (None, _) | (_, None) => None,

@@ -25,7 +25,8 @@ type Steps = [Decorated<TraversalOperator>];
 const NO_KEY: &str = "the object has no such key";
 const NO_INDEX: &str = "the index is out of range";
 
-/// Whether a traversal is a name that only attributes and literal indexes follow.
+/// Whether a traversal is a name that only attributes and literal indexes follow. HCL refuses such
+/// a reference as an object's key, as in `{ a.b = 1 }`.
 pub(super) fn is_reference(traversal: &Traversal) -> bool {
     let is_literal = |step: &Decorated<TraversalOperator>| match step.value() {
         TraversalOperator::Index(key) => {
@@ -93,6 +94,7 @@ fn type_after_failure(
 
     match type_after(scope, kind, std::slice::from_ref(step)) {
         Ok(kind) => Some(kind),
+        // A refusal gives `None`. It can be dropped, because the expression is invalid in any case.
         Err(failure) => failure.kind(),
     }
 }
@@ -126,6 +128,7 @@ fn key(scope: &Interpreter<'_>, kind: &Type, step: &TraversalOperator) -> Result
         TraversalOperator::Index(key) => scope.evaluate(key).map_err(|failure| {
             // All elements of a list or map have one type, which OpenTofu may still know if the
             // invalid key has a type. In a tuple or object, the type depends on the key's value.
+            // For a list of strings, `list[1 + [][0]]` is thus a string, but `list[[][0]]` is `Any`.
             let may_know_type = kind.element().is_some() && failure.kind() != Some(Type::Any);
             failure.with_type(if may_know_type { None } else { Some(Type::Any) })
         }),
@@ -133,7 +136,7 @@ fn key(scope: &Interpreter<'_>, kind: &Type, step: &TraversalOperator) -> Result
     }
 }
 
-/// Applies a step that is not a splat.
+/// Applies a step that is not a splat. A null or a set is `Invalid` here, as in OpenTofu.
 fn index(scope: &Interpreter<'_>, value: &Value, step: &TraversalOperator) -> Result<Value> {
     let key = key(scope, &value.kind(), step)?;
     let found = match value.kind().family() {
@@ -185,7 +188,8 @@ fn list_or_set_element(kind: &Type) -> Option<Type> {
     kind.element()
 }
 
-/// The type that steps lead to, where there is no value to apply them to.
+/// The type that steps lead to, where there is no value to apply them to: after a failure, or in a
+/// splat over an empty list or set. A step that the type does not have is `Invalid`.
 fn type_after(scope: &Interpreter<'_>, kind: Type, steps: &Steps) -> Result<Type> {
     if kind == Type::Any {
         return Ok(kind);
@@ -197,8 +201,8 @@ fn type_after(scope: &Interpreter<'_>, kind: Type, steps: &Steps) -> Result<Type
     let (per_element, rest) = rest.split_at(splat_length(step, rest));
     let next = match kind.family() {
         _ if is_splat(step) => {
-            // Only an empty list or set leads here, with a second splat in its steps, as in
-            // `empty[*].a[*]`. Unless `a` is a list or set, the type can depend on its value.
+            // `type_after_failure` passes no splat, so this is the second one in `empty[*].a[*]`.
+            // Unless `a` is a list or set, the type can depend on its value.
             let element = list_or_set_element(&kind)
                 .ok_or_else(|| unsupported("this splat over an empty list"))?;
             Collection::List.of(type_after(scope, element, per_element)?)

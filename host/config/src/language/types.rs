@@ -114,7 +114,8 @@ impl Type {
     }
 
     /// Whether this is a structure with parts of different types, some of which have elements.
-    /// OpenTofu may fail to convert it in a conditional, which keyhost refuses inside `try`.
+    /// OpenTofu may fail to convert it, as in `true ? [[], [1]] : toset([["x"]])`, so keyhost
+    /// refuses such a conditional inside `try`.
     pub(super) fn has_mixed_collections(&self) -> bool {
         self.parts()
             .windows(2)
@@ -176,7 +177,8 @@ impl Type {
                 .map(|(own, wanted)| own.converted(wanted))
                 .collect::<Result<_>>()
                 .map(Self::tuple),
-            // Extra fields are dropped, and a missing one is an error.
+            // An object's extra fields are dropped, and a missing one is an error. A map may have
+            // any field, so only its value can lack one.
             (_, Self::Object(wanted)) => wanted
                 .iter()
                 .map(|(name, wanted)| {
@@ -192,7 +194,9 @@ impl Type {
         }
     }
 
-    /// Among types that all convert to each other, the lowest rank is chosen.
+    /// Among types that all convert to each other, the lowest rank is chosen. The order is that of
+    /// cty's `compareTypes`: a string before other primitives, a list before a tuple before a set,
+    /// a map before an object, and `Any` last.
     fn rank(&self) -> u8 {
         match self {
             Self::String | Self::Collection(Collection::List | Collection::Map, _) => 0,
@@ -231,7 +235,8 @@ fn common_element(collection: Collection, parts: &[Type], wanted: &Type) -> Resu
         parts = convert(&parts, &unify(&parts)?)?;
     }
 
-    // Only in a map does a bare `null` take the type of the collections beside it.
+    // Converting to `Any` changes nothing, so a bare `null` can still be among the parts.
+    // Only in a map does it take the type of the collections beside it.
     parts.retain(|part| collection != Collection::Map || *part != Type::Any);
     parts.dedup();
     if parts.len() > 1 {
@@ -272,12 +277,14 @@ pub(crate) fn unify(types: &[Type]) -> Result<Type> {
             (false, false) => return unify_alike(family, &types),
             // cty makes no prediction beside a type that it does not know (`unifyAllAsDynamic`).
             (false, true) => return Ok(Type::Any),
+            // If this fails, cty too goes on to the general rule below.
             (true, false) => {
                 if let Ok(common) = unify_mixed(family, collections, &structures) {
                     return Ok(common);
                 }
             }
-            // For a mixture, cty accepts only a list or map, so it discards that `Any`.
+            // Here too cty gets `Any`, but for a mixture it accepts only a list or map as the
+            // result. So the general rule applies.
             (true, true) => {}
         }
     }

@@ -365,8 +365,8 @@ fn final_block_scalar<'a>(text: &'a str, written: &str) -> Result<&'a str> {
         return Ok(text.strip_suffix('\n').unwrap_or(text));
     }
 
-    // The input ends in blanks. A single line break after the contents is then a written one, but
-    // any more whitespace may have been added.
+    // The last line has only blanks, as in "|\n a\n ". A single line break after the contents is
+    // then the one that was written after `a`. Any more whitespace may be the library's.
     let trailing_whitespace = text.len() - text.trim_end().len();
     if trailing_whitespace > 1 || text.trim().is_empty() {
         return Err(disputed());
@@ -383,6 +383,8 @@ fn tag_name(tag: &Tag) -> Result<String> {
 }
 
 /// The value of a scalar, as in go-cty-yaml's `resolveScalar`. `tag` is empty if there is none.
+/// That function often ignores a tag: `!!int "1"` is a string, `!!bool 1` a number, and
+/// `!!null "x"` null.
 fn scalar(text: &str, style: ScalarStyle, tag: &str) -> Result<Value> {
     match tag {
         "str" => return Ok(text.into()),
@@ -450,10 +452,13 @@ fn resolve(text: &str) -> Result<Option<Value>> {
         "n" | "N" | "no" | "No" | "NO" | "off" | "Off" | "OFF" | "false" | "False" | "FALSE" => {
             return Ok(Some(false.into()));
         }
+        // OpenTofu refuses NaN, but checks for it only if there is no tag.
         ".nan" | ".NaN" | ".NAN" => return Err(disputed()),
+        // OpenTofu has infinite numbers, and keyhost does not.
         _ if is_infinity(text) => return Err(out_of_range()),
-        // Go's number syntax also has `1p3` and `+Inf`, which YAML's lacks. OpenTofu checks for
-        // YAML's syntax first, unless the text starts with a dot.
+        // Go's number syntax also has `1p3` and `+Inf`, which YAML's lacks. The `n` finds both
+        // `Inf` and `inf`. OpenTofu checks for YAML's syntax first, unless the text starts with a
+        // dot, so `.5p1` is a number.
         _ if !text.starts_with('.') && text.contains(['p', 'P', 'n']) => return Ok(None),
         _ => Number::parse(text),
     };
