@@ -176,7 +176,8 @@ fn filters_in_history(root: &Path) -> Vec<String> {
 fn try_filters(root: &Path, filters: &[String], object_id: &str) -> Option<Vec<u8>> {
     let attributes = NamedTempFile::new().ok()?;
     let setting = format!("core.attributesFile={}", attributes.path().to_str()?);
-    // The repository's own attributes win over that file, so the path is one that they do not name.
+    // The repository's own attributes win over that file, so the path is one that they are
+    // unlikely to name. A pattern such as `*` still matches it.
     let path = "--path=keyhost-history";
     for filter in filters {
         fs::write(&attributes, format!("* filter={filter}\n")).ok()?;

@@ -61,10 +61,17 @@ pub mod unit {
     #[doc(hidden)]
     pub use crate::opentofu::inventory::environments::{Evaluated, environments};
     #[doc(hidden)]
+    pub use crate::opentofu::state_resolution::enclosing::{enclosing_config, has_enclosing_files};
+    #[doc(hidden)]
+    pub use crate::opentofu::state_resolution::standalone::for_tofu::find_config_for_tofu;
+    #[doc(hidden)]
+    pub use crate::opentofu::state_resolution::standalone::load::{
+        check_printed_values, load_config, load_config_for_tofu, load_config_without_state,
+        load_nested_config,
+    };
+    #[doc(hidden)]
     pub use crate::opentofu::state_resolution::standalone::{
-        check_printed_values, enclosing_config, find_config, find_config_for_tofu,
-        find_state_config, has_enclosing_files, has_nested_config, is_terragrunt_unit, load_config,
-        load_config_for_tofu, load_config_without_state, load_nested_config, nested_configs,
+        find_config, find_state_config, has_nested_config, is_terragrunt_unit, nested_configs,
         refuse_unsearched_config,
     };
     #[doc(hidden)]

@@ -3,8 +3,8 @@
 //! Each *location*, the place where a backend keeps a module's states, can have its own key, and
 //! `rekey` must visit them all. So keyhost has to tell whether two sets of settings mean the same
 //! location. Every setting counts, apart from the known *options*, such as credentials and locking.
-//! A setting of a newer `tofu`, or an unknown backend, thus never makes two locations look like
-//! one.
+//! So a setting of a newer `tofu` separates two locations, unless it matches a pattern of options
+//! such as `skip_*`.
 //!
 //! The comparisons differ in what they make of a setting that `self` omits. `self` usually comes
 //! from the module's files, and `other` from what `tofu init` saved.
@@ -15,35 +15,26 @@
 //! | [`Backend::covers`] | Does `self` declare that location? | Any `conn_str` |
 //! | [`Backend::agrees_with`] | Could `self` have led to it? | Anything, if `self` is partial |
 //! | [`Backend::is_part_of`] | Was nothing in `self` replaced? | Anything |
-//!
-//! A backend can also describe its location without secrets, and find its local states and backups.
+
+mod local_states;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
-use std::io::{self, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use keyhost_config::backend::Settings;
-use keyhost_config::{lookup, workspace};
+use keyhost_config::workspace;
 use keyhost_secrets::file;
-use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text::sanitize;
 use serde_json::Value;
 use url::Url;
 
 use super::environment::Environment;
-use super::unreadable::Unreadable;
-use crate::error::{Result, failure};
-use crate::keys::envelope::{Contents, is_encrypted};
-use crate::keys::file::{Access, replace};
-use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::paths::{absolute, canonical, is_absent, shown};
+use crate::paths::{absolute, canonical, shown};
+
+pub(crate) use local_states::{MAXIMUM_STATE_SIZE, envelope_metadata, is_file_encrypted};
 
 pub(crate) const STATE_FILE: &str = "terraform.tfstate";
 const WORKSPACE_DIRECTORY: &str = "terraform.tfstate.d";
-
-/// The maximum size of a local state that keyhost examines, in bytes.
-pub(crate) const MAXIMUM_STATE_SIZE: usize = 64 << 20;
 
 /// The settings that are known not to be secret, so that [`Backend::describe_among`] may show them.
 const SHOWN_SETTINGS: [&str; 12] = [
@@ -66,7 +57,8 @@ const SHOWN_SETTINGS: [&str; 12] = [
 ///
 /// The first kind are called *required*, and a block that lacks one is *partial*: users probably
 /// supply it with `-backend-config`. That holds even for `prefix` and the local `path`, for which
-/// `tofu` has defaults.
+/// `tofu` has defaults. List `prefix` last, because [`Backend::works_as_written`] sees only the
+/// first setting that is missing.
 const BACKENDS: [(&str, &str, &str); 10] = [
     (
         "azurerm",
@@ -211,25 +203,6 @@ impl Backend {
             .filter(|text| !text.is_empty())
     }
 
-    /// The file of a workspace's state, if this is the local backend.
-    pub(crate) fn state_path(&self, workspace: &str) -> Option<PathBuf> {
-        if !self.is_local() {
-            return None;
-        }
-
-        Some(match workspace {
-            workspace::DEFAULT => self.text("path")?.into(),
-            _ => self.workspace_directory()?.join(workspace).join(STATE_FILE),
-        })
-    }
-
-    pub(crate) fn workspace_directory(&self) -> Option<&Path> {
-        if !self.is_local() {
-            return None;
-        }
-        self.text("workspace_dir").map(Path::new)
-    }
-
     pub(crate) fn is_local(&self) -> bool {
         self.kind == "local"
     }
@@ -281,90 +254,8 @@ impl Backend {
         }
     }
 
-    /// The metadata of a workspace's state as `tofu` stored it, if it is local and encrypted.
-    pub(crate) fn local_metadata(&self, workspace: &str) -> Option<StoredMetadata> {
-        envelope_metadata(&self.state_path(workspace)?)
-    }
-
-    /// Copies a workspace's local state to its backup file, before `tofu` rewrites it with a method
-    /// that keyhost has not tried. `tofu` truncates the state before it encrypts, and makes its own
-    /// backup only if the contents change, so a failing method would lose the state.
-    pub(crate) fn back_up_local_state(&self, workspace: &str) -> Result<()> {
-        let Some(state) = self.state_path(workspace) else {
-            return Ok(());
-        };
-        if !self.has_local_state(workspace) {
-            return Ok(());
-        }
-
-        let backup = state.with_added_extension("backup");
-        let content = |writer: &mut dyn Write| io::copy(&mut File::open(&state)?, writer).map(drop);
-        match replace(&backup, &content, Access::OwnerOnly) {
-            Ok(_) => Ok(()),
-            Err(error) => Err(failure(message!(
-                "failed to back up the state to {}",
-                shown(&backup),
-                cause = error
-            ))),
-        }
-    }
-
-    /// The default workspace and those that have a local directory.
-    pub(crate) fn local_workspaces(&self) -> Vec<String> {
-        let mut names = vec![workspace::DEFAULT.to_owned()];
-        if let Some(directory) = self.workspace_directory() {
-            names.extend(file_names(directory));
-        }
-        names
-    }
-
-    /// Whether a workspace has a local state. An empty file does not count, because `tofu` leaves
-    /// one when it moves a state to another backend. A path that cannot be examined may have one.
-    pub(crate) fn has_local_state(&self, workspace: &str) -> bool {
-        match self.state_path(workspace).map(fs::metadata) {
-            Some(Ok(file)) => file.len() > 0,
-            Some(Err(error)) => !is_absent(&error),
-            None => false,
-        }
-    }
-
-    /// The local states that cannot be read, and their directory if it cannot be listed.
-    pub(crate) fn unreadable_states(&self) -> Vec<Unreadable> {
-        self.local_workspaces()
-            .iter()
-            .filter_map(|name| self.state_path(name))
-            .chain(self.workspace_directory().map(Path::to_owned))
-            .filter_map(Unreadable::at)
-            .collect()
-    }
-
-    pub(crate) fn unencrypted_backups(&self, module: &Path) -> Vec<PathBuf> {
-        let mut backups = self.backups(module);
-        backups.retain(|path| is_file_encrypted(path) == Some(false));
-        backups
-    }
-
-    /// The backups of all workspaces, including those from before the module had this backend.
-    pub(crate) fn backups(&self, module: &Path) -> Vec<PathBuf> {
-        let mut backups = Vec::new();
-        for backend in [&Self::implicit(&canonical(module)), self] {
-            let workspaces = backend.local_workspaces().into_iter();
-            for state in workspaces.filter_map(|name| backend.state_path(&name)) {
-                let prefix = format!("{}.", state.file_name().unwrap_or_default().display());
-                for name in file_names(state.parent().unwrap_or(module)) {
-                    if name.starts_with(&prefix) && name.ends_with(".backup") {
-                        backups.push(lookup::relative(&state.with_file_name(name)));
-                    }
-                }
-            }
-        }
-
-        backups.sort();
-        backups.dedup();
-        backups
-    }
-
-    /// The backend's type and the location of a workspace's state in it. This is not only for
+    /// The backend's type and the location of a workspace's state in it. For `http` and `pg`, all
+    /// workspaces have one description, and an unknown type has no location. This is not only for
     /// messages: [`Backend::is_at`] compares the results.
     pub(crate) fn describe(&self, workspace: &str, environment: &Environment) -> String {
         let get = |name: &str| self.text(name).unwrap_or_default();
@@ -461,7 +352,7 @@ impl Backend {
     }
 
     /// Whether `other` has the same states. `self` may omit the connection string, which contains a
-    /// password and often comes from the environment.
+    /// password and often comes from the environment. It may omit no other required setting.
     pub(crate) fn covers(&self, other: &Self) -> bool {
         self.compare(other, |name| {
             name == "conn_str" && !self.settings.contains_key(name)
@@ -501,6 +392,7 @@ impl Backend {
 
     /// Like [`Backend::covers`], but an omitted connection string is the one in `environment`.
     pub(crate) fn is_at(&self, other: &Self, environment: &Environment) -> bool {
+        // After `covers`, the settings differ at most in `conn_str`.
         let describe = |backend: &Self| backend.describe(workspace::DEFAULT, environment);
         self.covers(other)
             && describe(self) == describe(other)
@@ -518,10 +410,12 @@ impl Backend {
         own == other || database(own).is_some_and(|own| Some(own) == database(other))
     }
 
-    /// This backend with the settings of `saved`, if they change anything. They replace the
-    /// block's, which may be placeholders, but not the overridden ones, which may be newer. This
-    /// backend must [cover](Backend::covers) `saved`, so the only required setting that it can gain
-    /// is `conn_str`.
+    /// This backend with the credentials and options of `saved`, if they change anything. They
+    /// replace the block's, which the user's `-backend-config` may have replaced too. The
+    /// `overridden` settings stay, because they may be newer.
+    ///
+    /// The caller must have checked that this backend [covers](Backend::covers) `saved`. The only
+    /// required setting that it can gain is then `conn_str`.
     pub(crate) fn with_saved(&self, saved: &Self) -> Option<Self> {
         let mut merged = self.clone();
         for (name, value) in &saved.settings {
@@ -576,33 +470,6 @@ fn make_files_absolute(value: &mut Value, module: &Path) {
         }
         _ => {}
     }
-}
-
-/// Whether a file is encrypted, or `None` if it is not a readable state or plan.
-pub(crate) fn is_file_encrypted(path: &Path) -> Option<bool> {
-    is_encrypted(file::read(path, MAXIMUM_STATE_SIZE).ok()?).ok()
-}
-
-/// The metadata in a file's envelope, if it has one.
-pub(crate) fn envelope_metadata(path: &Path) -> Option<StoredMetadata> {
-    // A pipe can be read only once, and opening one may block.
-    if !path.is_file() {
-        return None;
-    }
-
-    match Contents::of(file::read(path, MAXIMUM_STATE_SIZE).ok()?).ok()? {
-        Contents::Encrypted(envelope) => Some(envelope.metadata),
-        Contents::Plain(..) => None,
-    }
-}
-
-fn file_names(directory: &Path) -> Vec<String> {
-    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
-    let mut names: Vec<_> = entries
-        .filter_map(|entry| entry.file_name().into_string().ok())
-        .collect();
-    names.sort();
-    names
 }
 
 /// The host and path of a URL, or the host and database of a PostgreSQL connection string.

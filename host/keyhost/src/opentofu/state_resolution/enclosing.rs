@@ -1,7 +1,7 @@
 //! Information that `keyhost exec` passes to the processes that it starts.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{self, PathBuf};
 
 use keyhost_config::Context;
 use keyhost_config::inputs::Rank;
@@ -56,4 +56,19 @@ impl Enclosing {
         }
         context
     }
+}
+
+/// The configuration that the enclosing `keyhost exec` started with.
+pub fn enclosing_config() -> Option<PathBuf> {
+    Enclosing::of(&Environment::current()).map(|enclosing| enclosing.config)
+}
+
+/// Whether the enclosing `keyhost exec` has read exactly these variables files, or `files` is
+/// empty. Otherwise its agent cannot serve a command that has them. Their order counts, because a
+/// later file overrides an earlier one.
+pub fn has_enclosing_files(files: &[PathBuf]) -> bool {
+    let absolute = files.iter().filter_map(|path| path::absolute(path).ok());
+    files.is_empty()
+        || Enclosing::of(&Environment::current())
+            .is_some_and(|enclosing| absolute.eq(enclosing.var_files))
 }

@@ -41,7 +41,8 @@ pub(crate) struct Loaded {
 pub(crate) struct Variant {
     pub(crate) identity: PathBuf,
     /// `None` if the configuration does not depend on the workspace. It is also `None` for
-    /// [`Loader::root`], which by default has the workspace of its own directory.
+    /// [`Loader::root`], which by default has the workspace of its own directory. If the root does
+    /// depend on the workspace, [`Loader::load`] thus evaluates its file again.
     pub(crate) workspace: Option<String>,
     pub(crate) variables: StateVariables,
 }
@@ -68,6 +69,8 @@ pub(crate) struct Loader {
 
 struct ConfigFile {
     path: PathBuf,
+    /// Each variant is loaded with a clone, and clones share their list of files read. So this
+    /// notices a change to the files of any variant.
     context: Context,
     variants: BTreeMap<Variant, Arc<Loaded>>,
 }
@@ -116,15 +119,15 @@ impl Loader {
         })
     }
 
-    /// Refuses configuration files that are written from now on, so that they get none of the
-    /// inputs. A client of the agent could otherwise write a configuration that reveals the inputs.
+    /// Refuses configuration and variables files that are written from now on, but not data files.
+    /// A client of the agent could otherwise write a configuration that reveals the inputs.
     pub(crate) fn refuse_later_files(&self) {
         *lock(&self.cutoff) = Some(SystemTime::now());
     }
 
-    /// The file that makes [`Loader::load`] refuse the configuration at `path`. It either changed
-    /// after loading or was written after [`Loader::refuse_later_files`]. Returns `None` if nothing
-    /// has tried to load `path`.
+    /// A file that makes [`Loader::load`] refuse the configuration at `path`: one that changed after
+    /// it was read, or `path` itself if it was written after [`Loader::refuse_later_files`]. Returns
+    /// `None` if nothing has tried to load `path`.
     pub(crate) fn changed_file(&self, path: &Path) -> Option<PathBuf> {
         let files = lock(&self.files);
         let file = files.get(&identity(path))?;
@@ -194,9 +197,10 @@ impl Loader {
         let mut inputs = self.inputs.clone();
         if variant.identity != self.root.variant.identity {
             // The inputs are meant for the configuration that the command started with, so others
-            // need not declare the `--var` variables. If `TF_ENCRYPTION` overrides the starting
-            // configuration, the others ignore it and keep their own keys.
+            // need not declare the `--var` variables.
             context = context.optional_values(inputs.values.iter().map(|(name, _)| name.clone()));
+            // `TF_ENCRYPTION` is normally merged over each configuration. But if it replaces a
+            // setting of the starting one, the others ignore it and keep their own keys.
             if self.root.config.is_overridden() {
                 inputs.encryption = None;
             }

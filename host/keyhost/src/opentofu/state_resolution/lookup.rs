@@ -4,8 +4,8 @@
 //! *source directory*: its own, or the original unit if Terragrunt runs a copy
 //! ([`Lookup::origin`]). It goes up to the top of the repository ([`Lookup::candidates`]), and the
 //! nearest file that encrypts wins ([`Lookup::choose`]). The `states` blocks of all those files
-//! apply ([`Lookup::declared`]). If a file may be meant for the module but cannot be used, the
-//! lookup fails rather than risk the wrong key.
+//! apply ([`Lookup::declared`]). If the lookup sees a file that may be meant for the module, but
+//! cannot use it, it fails rather than risk the wrong key.
 //!
 //! The *starting configuration* is the one for the directory where the user ran keyhost, or the one
 //! that `--config` or `KEYHOST_CONFIG` names. Outside Git, the search ends at its directory.
@@ -51,7 +51,7 @@ pub(crate) enum Origin {
 #[derive(Clone)]
 pub(crate) struct Lookup {
     pub(crate) environment: Environment,
-    /// The starting configuration.
+    /// The starting configuration, or `None` for a search that has none.
     start: Option<PathBuf>,
     /// False if the user named `start`. It then applies to every module, and there is no search.
     pub(crate) is_enabled: bool,
@@ -96,7 +96,7 @@ impl Lookup {
     /// Outside a repository, returns the configuration's directory or `PWD` itself.
     pub(crate) fn top(&self) -> PathBuf {
         // Use `PWD` instead of the working directory, because `PWD` still names the directory in
-        // which the user started Terragrunt.
+        // which the user started Terragrunt. Without `PWD`, `canonical` gives the working directory.
         let started_in = Path::new(self.environment.get("PWD").unwrap_or_default());
         let directory = match self.start() {
             Some(config) if self.is_enabled => directory_of(config),
@@ -137,7 +137,8 @@ impl Lookup {
         Some(summary.cause(&cause).help(help))
     }
 
-    /// Whether a `states` block excludes an absolute path, which need not be readable.
+    /// Whether a `states` block excludes an absolute path, which need not be readable. Each parent
+    /// is asked in turn, so that one whose declarations fail does not hide an exclusion above it.
     pub(crate) fn excludes(&self, path: &Path) -> bool {
         path.ancestors()
             .skip(1)
@@ -176,6 +177,7 @@ impl Lookup {
             // With a custom download directory, the unit can be anywhere in the repository.
             .or_else(|| find_in(&self.tree()))
             // Terragrunt generates a stack's units while it runs, so the cached tree may lack them.
+            // The new tree replaces it for all clones. Whoever has the old one can still use it.
             .or_else(|| {
                 lock(&self.tree).take();
                 find_in(&self.tree())
@@ -320,7 +322,8 @@ impl Lookup {
             }
         }
 
-        // Insert the farthest first, so that the other positions stay valid.
+        // Insert the farthest first, so that the other positions stay valid. Outside Git, the loop
+        // above also counts files beyond the end of the search, so a position can be too large.
         for (position, error) in missed.into_iter().rev() {
             found.insert(position.min(found.len()), Err(error.into()));
         }
@@ -340,6 +343,8 @@ impl Lookup {
         let mut block_with_variables = None;
         for config in candidates.into_iter().flatten() {
             let top = directory_of(&config);
+            // A block names modules by their paths below its file, so a named configuration that is
+            // elsewhere cannot declare this one.
             let Ok(path) = source.strip_prefix(&top) else {
                 continue;
             };
@@ -348,6 +353,7 @@ impl Lookup {
             declared.is_excluded |= states.excludes(path);
             declared.locations.extend(states.locations(path, source)?);
 
+            // `Declared` needs `states` only for its exclusions, so the modules can be moved out.
             let sets_variables = mem::take(&mut states.modules)
                 .into_iter()
                 .find(|block| block.applies_to(path) && !block.var_files.is_empty());

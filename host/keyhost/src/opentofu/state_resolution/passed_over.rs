@@ -63,6 +63,7 @@ impl PassedOver {
         for directory in module.ancestors().take_while(|path| path.starts_with(top)) {
             let other = directory.join(FILE_NAME);
             // A file that a Terragrunt stack copied from a unit's source may not choose the key.
+            // `refuse_copy` fails for no other reason.
             let has_config = other.is_file() && refuse_copy(other.clone()).is_ok();
             if has_config && is_in_use(config, &other) {
                 break;
@@ -84,7 +85,8 @@ impl PassedOver {
             }
 
             // An unused key file beside the configuration in use does not suggest a missing one.
-            // The search goes on, because a passed-over configuration above takes precedence.
+            // The search goes on, because a passed-over configuration above replaces this warning.
+            // Reaching the key in use does not, since this key file is still nearer.
             if key_file.is_file() && directory != own_directory && found.warning.is_none() {
                 found.warning = Some(about_key_file(&module, &key_file));
             }
@@ -154,19 +156,14 @@ fn has_same_block(
     let descriptor = providers.blocks.descriptor(block)?;
     let attributes = other.decode_plain(block, &descriptor)?;
 
-    // In real use, the `var_files` that `other` declares would replace the values from `own`. So
-    // the comparison fails if they set a variable of the block, unless `own` too has it from
-    // `var_files`.
-    let mut variables = other.variables_of(block, |name| attributes.contains_key(name));
-    variables.retain(|name| !own.is_set_by_location(name));
-    let declared = Lookup::searching_from(path).declared(module)?;
-    for file in declared
-        .locations
-        .iter()
-        .flat_map(|location| &location.var_files)
-    {
+    // `other` got its values from `own`, but in real use its own `var_files` would replace them. The
+    // comparison then means nothing, unless `own` too has the variable from `var_files`.
+    let mut borrowed = other.variables_of(block, |name| attributes.contains_key(name));
+    borrowed.retain(|name| !own.is_set_by_location(name));
+    let locations = Lookup::searching_from(path).declared(module)?.locations;
+    for file in locations.iter().flat_map(|location| &location.var_files) {
         let names = other.context().variables_in(&module.join(file))?;
-        if names.iter().any(|name| variables.contains(&name.as_str())) {
+        if names.iter().any(|name| borrowed.contains(&name.as_str())) {
             return Ok(false);
         }
     }
@@ -225,6 +222,8 @@ fn used_key_file(providers: &KeyProviders<'_>) -> Option<PathBuf> {
 
 impl KeyProviders<'_> {
     /// The advice that replaces a suggested `rekey` of `module`, if that could select the wrong key.
+    /// It could if it passes over a nearer file, or if a variable that no `var_files` set selects
+    /// the key: `rekey` would give that variable's one value to every state.
     #[doc(hidden)]
     pub fn advice_before_rekey(&self, module: &Path) -> Option<String> {
         PassedOver::find(self, &canonical(module))

@@ -88,6 +88,7 @@ impl Resolver {
         Ok(unit)
     }
 
+    /// Step 2 alone, which checks no command.
     pub(crate) fn resolve_site(
         &self,
         lookup: &Lookup,
@@ -97,6 +98,8 @@ impl Resolver {
         let load = |path: &Path| self.loader.load(path, workspace, &site.variables);
         let start = lookup.start().unwrap_or(&self.loader.root.path);
 
+        // `choose` fails at an unusable candidate. If no candidate encrypts, it still returns one,
+        // so `None` means that there are no candidates.
         let nearest = lookup.choose(self.candidates(lookup, &site), |path| {
             // In Terragrunt's temporary worktree, a configuration may lack an untracked file that
             // it needs. An identical original can then take its place, whatever the error was.
@@ -126,7 +129,8 @@ impl Resolver {
     }
 
     /// Fails if the unit has its configuration only because a nearer one, which was loaded, has been
-    /// deleted since.
+    /// deleted since. `rekey` asks this for each state, because someone may switch branches while
+    /// it runs.
     pub(crate) fn check_deleted_configs(&self, unit: &Unit) -> Result<()> {
         let chosen_path = &unit.loaded.variant.identity;
         // The loader reports a change only for a file that it has read.
@@ -212,7 +216,8 @@ impl Resolver {
         all
     }
 
-    /// The configurations that [`Resolver::all`] lacks. They cost a second, uncached search.
+    /// The configurations in hidden directories. They cost a second, uncached search, so ask for
+    /// them only if the list must be complete.
     pub(crate) fn hidden(&self) -> Vec<Arc<Loaded>> {
         if self.lookup.is_enabled {
             self.others_in(&self.lookup.tree().read_hidden())
@@ -273,7 +278,7 @@ pub(crate) fn state_metadata(unit: &Unit, command: &CommandLine) -> Option<Store
     }
 }
 
-/// The file that a command reads in place of the module's state.
+/// The file that a command reads in place of the module's state. That of `show` can be a plan too.
 fn named_state(unit: &Unit, command: &CommandLine) -> Option<String> {
     match command.words()[..] {
         ["show", file] => Some(file.to_owned()),

@@ -29,8 +29,8 @@ pub struct StatePaths {
     sites: Vec<Site>,
     /// The positions in `sites`, by each of their [`known_paths`].
     index: BTreeMap<PathBuf, Vec<usize>>,
-    /// Whether the command writes more than one file. The key check then assumes that they may
-    /// belong to several workspaces or locations.
+    /// Whether the command writes more than one file. `key_check/own_command.rs` then assumes that
+    /// they may belong to several workspaces or locations.
     pub(crate) has_several_files: bool,
 }
 
@@ -120,6 +120,7 @@ impl StatePaths {
             Subject::Module => format!("run the command in {}", module_name(site.source())),
             Subject::Workspace => format!("set TF_WORKSPACE={}", sanitize(&workspace)),
             Subject::Location => {
+                // Inside the module, the `var_files` of the location in use would override these.
                 let mut advice = "outside the module, pass".to_owned();
                 for path in &site.variables.files {
                     advice.push_str(" --var-file ");
@@ -143,7 +144,7 @@ impl StatePaths {
     }
 
     /// Whether the `var_files` of the state in `file` give the variable `name` the value that it
-    /// has in `config`.
+    /// has in `config`. That value is then the owner's own, and needs no warning.
     pub(crate) fn declares_value(&self, file: &Path, config: &Config, name: &str) -> bool {
         self.owners(file).any(|(site, _)| {
             let Ok(Some(path)) = self.lookup.state_config(site.source(), None) else {
@@ -156,10 +157,10 @@ impl StatePaths {
         })
     }
 
-    /// Whether a module whose backend is still local has this file. See [`local_sites`].
+    /// Whether a module whose backend is still local has this file. A file that a module left
+    /// behind when it moved to a remote backend still has an owner, but is no state in use.
     pub(super) fn is_state(&self, file: &Path) -> bool {
-        self.owners(file)
-            .any(|(site, _)| site.next_backend.is_none())
+        self.owners(file).any(|(site, _)| !has_moved_away(site))
     }
 
     /// Returns an owner of `file` that has another key than `config` has for the `selected`
@@ -241,7 +242,8 @@ fn known_paths(backend: &Backend) -> BTreeSet<PathBuf> {
 }
 
 /// A site for each of a module's declared locations, the initialized one, and that of its `backend`
-/// block. Errors are ignored, because a broken module must not stop the work on another.
+/// block. Errors are ignored, because a broken module must not stop the work on another. A backend
+/// that cannot be evaluated gets the default paths, so a custom `path` in it is not protected.
 ///
 /// Each site's `backend` is local. A module with a remote backend can still have states and backups
 /// from before it moved there, so it gets the default local `backend`, and the remote one as its
@@ -289,6 +291,11 @@ fn local_sites(lookup: &Lookup, working: &Path) -> Vec<Site> {
         sites.push(site);
     }
     sites
+}
+
+/// Whether one of the [`local_sites`] stands for a module with a remote backend.
+fn has_moved_away(site: &Site) -> bool {
+    site.next_backend.is_some()
 }
 
 /// The context in which the configuration at `path` is evaluated for a location. It shares the
