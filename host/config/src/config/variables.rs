@@ -256,8 +256,8 @@ impl Config {
             }
         }
 
-        // If the variable only chooses names, it is no secret. If a plugin block has another use for
-        // it, it may be one, so its value is shown only if a name already reveals that text.
+        // If the variable only chooses names, it is no secret. If a plugin block has another use
+        // for it, it may be one, so its value is shown only if a name already reveals that text.
         names
             .iter()
             .filter_map(|name| name.as_str())

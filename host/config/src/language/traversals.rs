@@ -128,7 +128,8 @@ fn key(scope: &Interpreter<'_>, kind: &Type, step: &TraversalOperator) -> Result
         TraversalOperator::Index(key) => scope.evaluate(key).map_err(|failure| {
             // All elements of a list or map have one type, which OpenTofu may still know if the
             // invalid key has a type. In a tuple or object, the type depends on the key's value.
-            // For a list of strings, `list[1 + [][0]]` is thus a string, but `list[[][0]]` is `Any`.
+            // For a list of strings, `list[1 + [][0]]` is thus a string, but `list[[][0]]` is
+            // `Any`.
             let may_know_type = kind.element().is_some() && failure.kind() != Some(Type::Any);
             failure.with_type(if may_know_type { None } else { Some(Type::Any) })
         }),

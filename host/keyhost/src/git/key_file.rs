@@ -144,7 +144,8 @@ fn undo_filter(stored: Vec<u8>, directory: &Path, object: &[&OsStr]) -> Vec<u8> 
 }
 
 /// The configured filters that some commit's `.gitattributes` names. A user's global configuration
-/// also has filters for other repositories, and those could prompt, contact a server or install hooks.
+/// also has filters for other repositories, and those could prompt, contact a server or install
+/// hooks.
 fn filters_in_history(root: &Path) -> Vec<String> {
     let pattern = r"^filter\..+\.(smudge|process)$";
     let settings =

@@ -365,7 +365,7 @@ impl Agent {
     fn ambiguous_secret_error(&self, session: &Session, secret: &KeySecret) -> Option<UnitError> {
         let source = |loaded: &Loaded| loaded.config.variable_source(&secret.variable);
         let own = source(session.loaded());
-        let all = self.resolver.all();
+        let all = self.resolver.visible_configs();
         let other = all
             .iter()
             .find(|other| source(other).is_some() && source(other) != own)?;

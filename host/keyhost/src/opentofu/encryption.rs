@@ -165,7 +165,7 @@ impl Encryption {
         if invocation.mode == Mode::Wrapper {
             // Load all configurations now, to capture their contents before the command can change
             // them, and to learn which variables are secret.
-            agent.resolver.all();
+            agent.resolver.visible_configs();
             survey_for_wrapper(&mut survey, agent, &unit, invocation);
         }
 
@@ -184,8 +184,11 @@ impl Encryption {
         let resolver = &agent.resolver;
         let lookup = &resolver.lookup;
         // A search that was cut off may have missed a configuration.
-        let may_encrypt = resolver.all().iter().any(|loaded| loaded.has_targets())
-            || (lookup.is_enabled && lookup.tree().is_cut_off);
+        let may_encrypt = resolver
+            .visible_configs()
+            .iter()
+            .any(|loaded| loaded.has_targets())
+            || (lookup.searches_for_configs && lookup.tree().is_cut_off);
         if !may_encrypt {
             return Ok(None);
         }
@@ -337,7 +340,7 @@ fn survey_for_wrapper(survey: &mut Survey, agent: &Agent, unit: &Unit, invocatio
     // user has named applies to every module, wherever the file is.
     let lookup = &agent.resolver.lookup;
     let top = directory_of(&unit.loaded.path);
-    if lookup.is_enabled {
+    if lookup.searches_for_configs {
         for listing in &lookup.tree().listings {
             if listing.path.starts_with(&top) {
                 survey.add(listing);

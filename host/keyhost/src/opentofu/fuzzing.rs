@@ -24,5 +24,5 @@ pub fn command_words(arguments: Vec<String>, inherited: &str) -> Option<Vec<Stri
     let environment = [("TF_CLI_ARGS".into(), inherited.into())];
     let line = CommandLine::new(arguments, &environment.into_iter().collect());
     let words = line.words().into_iter().map(str::to_owned);
-    line.doubt().is_none().then(|| words.collect())
+    line.why_unclear().is_none().then(|| words.collect())
 }

@@ -259,8 +259,8 @@ impl<'a> Inventory<'a> {
             // The search continues without a starting configuration, because the modules below
             // `top` may have their own.
             Err(_) => {
-                let is_enabled = true;
-                Lookup::new(environment, None, is_enabled)
+                let searches_for_configs = true;
+                Lookup::new(environment, None, searches_for_configs)
             }
         }
     }

@@ -18,8 +18,8 @@ pub mod agent {
 
 /// Runs OpenTofu with keys from an [agent].
 ///
-/// [`Encryption`](tofu::Encryption) generates a `TF_ENCRYPTION` that makes `tofu` start your program
-/// for each key, and [`Callback`](tofu::Callback) responds to those calls:
+/// [`Encryption`](tofu::Encryption) generates a `TF_ENCRYPTION` that makes `tofu` start your
+/// program for each key, and [`Callback`](tofu::Callback) responds to those calls:
 ///
 /// ```no_run
 #[doc = include_str!("../../examples/custom_provider.rs")]

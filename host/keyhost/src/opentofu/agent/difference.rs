@@ -125,7 +125,7 @@ impl SharedVariable<'_> {
     pub(crate) fn is_known(&self) -> bool {
         let command = self.tofu.command;
         // An argument that keyhost could not read may override the value that agrees.
-        if self.is_given() && !self.differs && command.inexact().is_some() {
+        if self.is_given() && !self.differs && command.why_inexact().is_some() {
             return false;
         }
 
@@ -215,7 +215,7 @@ impl SharedVariable<'_> {
         let Self {
             tofu, name, own, ..
         } = self;
-        let cause = tofu.command.inexact()?;
+        let cause = tofu.command.why_inexact()?;
         if !tofu.command.stores_data() {
             return None;
         }
@@ -240,7 +240,7 @@ impl SharedVariable<'_> {
             return None;
         }
 
-        if tofu.command.inexact().is_some() {
+        if tofu.command.why_inexact().is_some() {
             return self.unreadable_arguments();
         }
         Some(message!(
@@ -446,7 +446,7 @@ impl<'a> Comparison<'a> {
         };
 
         // An argument that keyhost does not understand could set any variable.
-        let origin = if let Some(doubt) = tofu.command.doubt() {
+        let origin = if let Some(doubt) = tofu.command.why_unclear() {
             Origin::Unknown(format!("its command line, where {doubt}"))
         } else {
             let options = tofu.command.assignments();

@@ -103,7 +103,7 @@ pub(crate) fn check_hidden(
             )
     };
 
-    let is_unread = command.inexact().is_some() && command.arguments().is_empty();
+    let is_unread = command.why_inexact().is_some() && command.arguments().is_empty();
     let may_evaluate_module = || command.evaluates_module() || is_unread;
     let is_lost =
         |name: &String| may_evaluate_module() && takes_default(name) && is_applied(module, name);

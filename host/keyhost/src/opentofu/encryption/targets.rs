@@ -209,8 +209,11 @@ pub(super) fn other_sources(
         return BTreeSet::new();
     }
 
-    // `hidden` has the configurations in hidden directories.
-    let all = [agent.resolver.all(), agent.resolver.hidden()].concat();
+    let all = [
+        agent.resolver.visible_configs(),
+        agent.resolver.hidden_configs(),
+    ]
+    .concat();
     let names = all
         .iter()
         .flat_map(|loaded| loaded.config.targets())

@@ -221,7 +221,7 @@ impl Search<'_> {
             Err(error) => return Err(UnitError::unreadable(path, &error).into()),
         };
 
-        if listing.has(FILE_NAME) && self.lookup.is_enabled {
+        if listing.has(FILE_NAME) && self.lookup.searches_for_configs {
             // `check_declarations` identifies a declaration by its file name and line, so this path
             // must be spelled as in `Lookup::declared`.
             self.configs.push(relative(&source.join(FILE_NAME)));

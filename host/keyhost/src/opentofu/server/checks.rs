@@ -259,7 +259,7 @@ pub(super) fn check_dependency(agent: &Agent, unit: &Unit) -> Result<()> {
     let has_team = |loaded: &Arc<Loaded>| agent.session(loaded).has_team();
     if unit.site.origin == Origin::Dependency
         && !has_team(&unit.loaded)
-        && agent.resolver.all().iter().any(has_team)
+        && agent.resolver.visible_configs().iter().any(has_team)
     {
         return Err(UnitError::UnknownDependency.into());
     }

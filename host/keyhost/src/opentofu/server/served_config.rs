@@ -89,7 +89,7 @@ pub(super) fn served_config(agent: &Agent, request: &AgentRequest) -> Result<Opt
 
 fn is_in_repository(agent: &Agent, config: &Path) -> bool {
     let lookup = &agent.resolver.lookup;
-    lookup.is_enabled
+    lookup.searches_for_configs
         && config.ends_with(keyhost_config::lookup::FILE_NAME)
         && config.starts_with(lookup.top())
 }

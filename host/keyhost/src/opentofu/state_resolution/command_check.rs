@@ -72,7 +72,7 @@ fn check_reading(lookup: &Lookup, config: &Config, site: &Site, caller: &Caller)
     };
 
     // An argument that keyhost does not understand could select another workspace or location.
-    match command.doubt() {
+    match command.why_unclear() {
         Some(cause) => Err(UnitError::UnclearCommand { subject, cause }.into()),
         None => Ok(()),
     }

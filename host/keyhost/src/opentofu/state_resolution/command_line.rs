@@ -3,7 +3,7 @@
 //! A key request names neither the workspace nor the backend, and the arguments can change both:
 //! `tofu workspace new prod` writes the state of `prod`, not that of the selected workspace. So
 //! keyhost parses them, including those from `TF_CLI_ARGS…`. Whatever it does not understand is a
-//! [doubt](CommandLine::doubt).
+//! [doubt](CommandLine::why_unclear).
 //!
 //! OpenTofu 1.12 and earlier have [`Parser::Old`], and 1.13 has [`Parser::New`]. A command that
 //! they understand differently has two [readings](CommandLine::readings). That alone is no doubt,
@@ -44,7 +44,7 @@ pub(crate) struct CommandLine {
     /// The parser for which the methods answer.
     #[serde(default)]
     parser: Parser,
-    /// See [`CommandLine::inexact`].
+    /// See [`CommandLine::why_inexact`].
     #[serde(default, rename = "doubt")]
     why_inexact: Option<String>,
     /// The running `tofu` from which the arguments were read.
@@ -173,13 +173,13 @@ impl CommandLine {
 
     /// Why `tofu` may have other arguments than these: keyhost could not read them, or may have
     /// split `TF_CLI_ARGS…` differently. Use this before relying on an option's value or absence.
-    pub(crate) fn inexact(&self) -> Option<&str> {
+    pub(crate) fn why_inexact(&self) -> Option<&str> {
         self.why_inexact.as_deref()
     }
 
-    /// Why keyhost cannot tell what the command does: it is [inexact](Self::inexact), or has an
+    /// Why keyhost cannot tell what the command does: it is [inexact](Self::why_inexact), or has an
     /// unknown subcommand or option. The text quotes no value, because values can be secrets.
-    pub(crate) fn doubt(&self) -> Option<String> {
+    pub(crate) fn why_unclear(&self) -> Option<String> {
         let parsed = self.parsed();
         let of_words = match self.words()[..] {
             [first, ..] if parsed.subcommand().is_empty() => {
@@ -258,7 +258,7 @@ impl CommandLine {
 
     /// Whether the command works on the state alone, without the module's variables. This includes
     /// commands that change nothing, such as `state list`.
-    pub(crate) fn only_edits_state(&self) -> bool {
+    pub(crate) fn ignores_module_variables(&self) -> bool {
         matches!(self.words()[..], ["state" | "taint" | "untaint", ..])
     }
 

@@ -22,7 +22,7 @@ use crate::paths::{canonical, identity, repository, shown};
 /// specific refusals come before the general one, because they have better advice.
 pub(super) fn check(lookup: &Lookup, start: &Loaded, site: &Site) -> Result<()> {
     // The user named the configuration, as with `--config`, so it applies to every module.
-    if !lookup.is_enabled {
+    if !lookup.searches_for_configs {
         return Ok(());
     }
 

@@ -92,7 +92,12 @@ impl Loader {
         context: Context,
     ) -> Result<Self> {
         let enclosing = Enclosing::of(&lookup.environment);
-        let context = prepare(context, path, lookup.is_enabled, enclosing.as_ref());
+        let context = prepare(
+            context,
+            path,
+            lookup.searches_for_configs,
+            enclosing.as_ref(),
+        );
 
         let variant = Variant {
             identity: identity(path),
@@ -125,9 +130,9 @@ impl Loader {
         *lock(&self.cutoff) = Some(SystemTime::now());
     }
 
-    /// A file that makes [`Loader::load`] refuse the configuration at `path`: one that changed after
-    /// it was read, or `path` itself if it was written after [`Loader::refuse_later_files`]. Returns
-    /// `None` if nothing has tried to load `path`.
+    /// A file that makes [`Loader::load`] refuse the configuration at `path`: one that changed
+    /// after it was read, or `path` itself if it was written after [`Loader::refuse_later_files`].
+    /// Returns `None` if nothing has tried to load `path`.
     pub(crate) fn changed_file(&self, path: &Path) -> Option<PathBuf> {
         let files = lock(&self.files);
         let file = files.get(&identity(path))?;

@@ -28,7 +28,7 @@ use super::download::{Download, is_unnamed_dependency, to_logical_path};
 use super::environment::Environment;
 use super::site::ModuleInputs;
 use super::sparse::{self, Omitted};
-use super::stack_copy::refuse_copy;
+use super::stack_copy::refuse_stack_copy;
 use super::tree::Tree;
 use crate::error::unit::CUT_OFF;
 use crate::error::{Error, Result, UnitError};
@@ -54,7 +54,7 @@ pub(crate) struct Lookup {
     /// The starting configuration, or `None` for a search that has none.
     start: Option<PathBuf>,
     /// False if the user named `start`. It then applies to every module, and there is no search.
-    pub(crate) is_enabled: bool,
+    pub(crate) searches_for_configs: bool,
     /// The directories below [`Lookup::top`], read on first use.
     tree: Arc<Mutex<Option<Arc<Tree>>>>,
     /// The configurations that a sparse checkout omits.
@@ -62,11 +62,15 @@ pub(crate) struct Lookup {
 }
 
 impl Lookup {
-    pub(crate) fn new(environment: Environment, start: Option<&Path>, is_enabled: bool) -> Self {
+    pub(crate) fn new(
+        environment: Environment,
+        start: Option<&Path>,
+        searches_for_configs: bool,
+    ) -> Self {
         Self {
             environment,
             start: start.map(Path::to_owned),
-            is_enabled,
+            searches_for_configs,
             tree: Arc::default(),
             omitted: Omitted::default(),
         }
@@ -79,10 +83,10 @@ impl Lookup {
 
     /// A copy that shares the cached repository tree, for a nested command that started with
     /// another configuration.
-    pub(crate) fn starting_with(&self, start: &Path, is_enabled: bool) -> Self {
+    pub(crate) fn starting_with(&self, start: &Path, searches_for_configs: bool) -> Self {
         Self {
             start: Some(start.to_owned()),
-            is_enabled,
+            searches_for_configs,
             ..self.clone()
         }
     }
@@ -96,10 +100,11 @@ impl Lookup {
     /// Outside a repository, returns the configuration's directory or `PWD` itself.
     pub(crate) fn top(&self) -> PathBuf {
         // Use `PWD` instead of the working directory, because `PWD` still names the directory in
-        // which the user started Terragrunt. Without `PWD`, `canonical` gives the working directory.
+        // which the user started Terragrunt. Without `PWD`, `canonical` gives the working
+        // directory.
         let started_in = Path::new(self.environment.get("PWD").unwrap_or_default());
         let directory = match self.start() {
-            Some(config) if self.is_enabled => directory_of(config),
+            Some(config) if self.searches_for_configs => directory_of(config),
             _ => canonical(started_in),
         };
         repository(&directory).unwrap_or(&directory).to_owned()
@@ -195,7 +200,7 @@ impl Lookup {
             return Ok(());
         };
         // If Terragrunt hashed the unit's real path, it followed no link.
-        if !self.is_enabled || download.is_digest_of(unit) {
+        if !self.searches_for_configs || download.is_digest_of(unit) {
             return Ok(());
         }
 
@@ -218,7 +223,7 @@ impl Lookup {
     /// Terragrunt chooses the state by the path, so that configuration may be meant for it. But the
     /// lookup starts at the link's target, and would find another.
     pub(crate) fn check_link(&self, path: &Path) -> Result<()> {
-        if !self.is_enabled {
+        if !self.searches_for_configs {
             return Ok(());
         }
 
@@ -249,7 +254,7 @@ impl Lookup {
 
         self.choose(self.candidates(source), |path| {
             // An invalid file ends the search, and the caller reports the error when it loads it.
-            let is_match = !self.is_enabled
+            let is_match = !self.searches_for_configs
                 || lookup::encryption_blocks(path, &self.environment.inputs())
                     .ok()
                     .is_none_or(|blocks| blocks.iter().any(is_wanted));
@@ -284,14 +289,14 @@ impl Lookup {
     /// The configurations in and above a source directory, nearest first. An unusable configuration
     /// appears as an error at its position in the list.
     pub(crate) fn candidates(&self, source: &Path) -> Vec<Result<PathBuf>> {
-        if !self.is_enabled {
+        if !self.searches_for_configs {
             return Vec::from_iter(self.start.clone().map(Ok));
         }
 
         let boundary = self.start().map(directory_of);
         let mut found: Vec<_> = lookup::candidates(source, boundary.as_deref())
             .into_iter()
-            .map(|path| refuse_copy(path?))
+            .map(|path| refuse_stack_copy(path?))
             .collect();
 
         self.insert_missed_files(source, &mut found);
@@ -336,7 +341,7 @@ impl Lookup {
     pub(crate) fn declared(&self, source: &Path) -> Result<Declared> {
         let mut declared = Declared::default();
         let candidates = self.candidates(source);
-        if self.is_enabled {
+        if self.searches_for_configs {
             self.check_unseen_declarations(source, &candidates)?;
         }
 

@@ -22,7 +22,9 @@ use crate::paths::{directory_of, module_name, repository};
 pub(crate) fn is_neighbour(lookup: &Lookup, source: &Path) -> bool {
     let lacks_config = match lookup.start() {
         // `--config` or `KEYHOST_CONFIG` has named a file, and so disabled the search.
-        Some(named) if !lookup.is_enabled => belongs_to_other_modules(lookup, named, source),
+        Some(named) if !lookup.searches_for_configs => {
+            belongs_to_other_modules(lookup, named, source)
+        }
         _ => lookup.candidates(source).is_empty(),
     };
     lacks_config && !has_keyhost_files(source)
@@ -35,8 +37,8 @@ fn belongs_to_other_modules(lookup: &Lookup, named: &Path, source: &Path) -> boo
     let is_in_same_repository =
         || repository(source).is_some_and(|top| directory_of(named).starts_with(top));
     let search_finds_nothing = || {
-        let is_enabled = true;
-        let search = lookup.starting_with(named, is_enabled);
+        let searches_for_configs = true;
+        let search = lookup.starting_with(named, searches_for_configs);
         search.candidates(source).is_empty()
     };
 

@@ -20,7 +20,7 @@ use keyhost_secrets::message::{Message, message};
 
 use super::lookup::Lookup;
 use super::resolver::original_in_worktree;
-use super::stack_copy::refuse_copy;
+use super::stack_copy::refuse_stack_copy;
 use super::tree::Tree;
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
@@ -63,8 +63,8 @@ impl PassedOver {
         for directory in module.ancestors().take_while(|path| path.starts_with(top)) {
             let other = directory.join(FILE_NAME);
             // A file that a Terragrunt stack copied from a unit's source may not choose the key.
-            // `refuse_copy` fails for no other reason.
-            let has_config = other.is_file() && refuse_copy(other.clone()).is_ok();
+            // `refuse_stack_copy` fails for no other reason.
+            let has_config = other.is_file() && refuse_stack_copy(other.clone()).is_ok();
             if has_config && is_in_use(config, &other) {
                 break;
             }
@@ -156,8 +156,8 @@ fn has_same_block(
     let descriptor = providers.blocks.descriptor(block)?;
     let attributes = other.decode_plain(block, &descriptor)?;
 
-    // `other` got its values from `own`, but in real use its own `var_files` would replace them. The
-    // comparison then means nothing, unless `own` too has the variable from `var_files`.
+    // `other` got its values from `own`, but in real use its own `var_files` would replace them.
+    // The comparison then means nothing, unless `own` too has the variable from `var_files`.
     let mut borrowed = other.variables_of(block, |name| attributes.contains_key(name));
     borrowed.retain(|name| !own.is_set_by_location(name));
     let locations = Lookup::searching_from(path).declared(module)?.locations;
@@ -221,9 +221,9 @@ fn used_key_file(providers: &KeyProviders<'_>) -> Option<PathBuf> {
 }
 
 impl KeyProviders<'_> {
-    /// The advice that replaces a suggested `rekey` of `module`, if that could select the wrong key.
-    /// It could if it passes over a nearer file, or if a variable that no `var_files` set selects
-    /// the key: `rekey` would give that variable's one value to every state.
+    /// The advice that replaces a suggested `rekey` of `module`, if that could select the wrong
+    /// key. It could if it passes over a nearer file, or if a variable that no `var_files` set
+    /// selects the key: `rekey` would give that variable's one value to every state.
     #[doc(hidden)]
     pub fn advice_before_rekey(&self, module: &Path) -> Option<String> {
         PassedOver::find(self, &canonical(module))

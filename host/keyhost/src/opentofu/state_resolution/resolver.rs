@@ -128,9 +128,9 @@ impl Resolver {
         })
     }
 
-    /// Fails if the unit has its configuration only because a nearer one, which was loaded, has been
-    /// deleted since. `rekey` asks this for each state, because someone may switch branches while
-    /// it runs.
+    /// Fails if the unit has its configuration only because a nearer one, which was loaded, has
+    /// been deleted since. `rekey` asks this for each state, because someone may switch branches
+    /// while it runs.
     pub(crate) fn check_deleted_configs(&self, unit: &Unit) -> Result<()> {
         let chosen_path = &unit.loaded.variant.identity;
         // The loader reports a change only for a file that it has read.
@@ -182,7 +182,7 @@ impl Resolver {
         paths.push(self.loader.root.path.clone());
         // Terragrunt reads a dependency in a directory that does not identify it, so the state
         // could be that of any unit.
-        if unit.site.origin == Origin::Dependency && lookup.is_enabled {
+        if unit.site.origin == Origin::Dependency && lookup.searches_for_configs {
             paths.extend(lookup.tree().configs.iter().map(|path| relative(path)));
         }
 
@@ -208,9 +208,9 @@ impl Resolver {
     /// Every configuration of the repository that can be loaded, except those in hidden
     /// directories. The starting configuration comes first, and is the only one if the user named
     /// it.
-    pub(crate) fn all(&self) -> Vec<Arc<Loaded>> {
+    pub(crate) fn visible_configs(&self) -> Vec<Arc<Loaded>> {
         let mut all = vec![Arc::clone(&self.loader.root)];
-        if self.lookup.is_enabled {
+        if self.lookup.searches_for_configs {
             all.extend(self.others_in(&self.lookup.tree()));
         }
         all
@@ -218,8 +218,8 @@ impl Resolver {
 
     /// The configurations in hidden directories. They cost a second, uncached search, so ask for
     /// them only if the list must be complete.
-    pub(crate) fn hidden(&self) -> Vec<Arc<Loaded>> {
-        if self.lookup.is_enabled {
+    pub(crate) fn hidden_configs(&self) -> Vec<Arc<Loaded>> {
+        if self.lookup.searches_for_configs {
             self.others_in(&self.lookup.tree().read_hidden())
         } else {
             Vec::new()
@@ -245,8 +245,9 @@ impl Resolver {
     }
 }
 
-/// The file in the checkout at `top` that `config` is an identical copy of. Terragrunt's Git filters
-/// run units in a temporary worktree, which lacks the untracked files, such as a passphrase.
+/// The file in the checkout at `top` that `config` is an identical copy of. Terragrunt's Git
+/// filters run units in a temporary worktree, which lacks the untracked files, such as a
+/// passphrase.
 pub(super) fn original_in_worktree(config: &Path, top: &Path) -> Option<PathBuf> {
     let directory = directory_of(config);
     let worktree = repository(&directory).filter(|root| *root != top)?;

@@ -29,7 +29,7 @@ const IN_PLACE: &str = "no_dot_terragrunt_stack";
 const MAXIMUM_FILE_SIZE: usize = 16 << 20;
 
 /// Returns `config`, unless it may be such a copy.
-pub(super) fn refuse_copy(config: PathBuf) -> Result<PathBuf> {
+pub(super) fn refuse_stack_copy(config: PathBuf) -> Result<PathBuf> {
     let absolute = identity(&config);
     if absolute.iter().any(|part| part == STACK_DIRECTORY) {
         return Err(UnitError::CopiedConfiguration(absolute).into());

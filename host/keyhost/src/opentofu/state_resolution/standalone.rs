@@ -21,7 +21,7 @@ use super::enclosing::enclosing_config;
 use super::environment::Environment;
 use super::fallback;
 use super::lookup::{Lookup, Origin};
-use super::stack_copy::refuse_copy;
+use super::stack_copy::refuse_stack_copy;
 use super::tree::{Listing, Tree};
 use crate::error::{Result, UnitError};
 use crate::paths::{canonical, directory_of, identity, repository};
@@ -42,8 +42,8 @@ pub fn find_config(directory: &Path) -> Result<Option<PathBuf>> {
     let environment = Environment::current();
     let caller = Caller::new(&environment, directory);
     let start = enclosing_config();
-    let is_enabled = true;
-    let lookup = Lookup::new(environment, start.as_deref(), is_enabled);
+    let searches_for_configs = true;
+    let lookup = Lookup::new(environment, start.as_deref(), searches_for_configs);
 
     let source = match lookup.origin(&caller) {
         Origin::Source(source) => source,
@@ -59,7 +59,7 @@ pub fn find_config(directory: &Path) -> Result<Option<PathBuf>> {
     // The directory's own file needs no search, and only a parent's owner has to be checked.
     let own = directory.join(lookup::FILE_NAME);
     if source == caller.directory() && own.symlink_metadata().is_ok() {
-        return refuse_copy(own).map(Some);
+        return refuse_stack_copy(own).map(Some);
     }
     lookup.candidates(&source).into_iter().next().transpose()
 }
@@ -112,7 +112,7 @@ pub fn has_nested_config(directory: &Path) -> bool {
 pub fn nested_configs(directory: &Path) -> Vec<PathBuf> {
     let own = directory.join(lookup::FILE_NAME);
     let mut configs = Tree::read(directory).configs;
-    configs.retain(|config| *config != own && refuse_copy(config.clone()).is_ok());
+    configs.retain(|config| *config != own && refuse_stack_copy(config.clone()).is_ok());
     configs
 }
 

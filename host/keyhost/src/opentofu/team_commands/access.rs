@@ -222,7 +222,7 @@ impl Access {
         }
 
         // If the user has named a configuration, it applies to every module, and no other counts.
-        if !lookup.is_enabled {
+        if !lookup.searches_for_configs {
             return;
         }
         for path in &found.configs {

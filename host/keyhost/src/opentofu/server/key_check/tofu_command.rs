@@ -119,7 +119,7 @@ fn check_reading(
     let line = &caller.command;
     let command = Command {
         action: action(unit, line),
-        only_edits: line.only_edits_state(),
+        only_edits: line.ignores_module_variables(),
         creates_workspace: line.creates_workspace(),
         creates_missing_state: !is_run_by_keyhost && creates_missing_state(unit, line, &backend),
         is_export: exported.is_some(),

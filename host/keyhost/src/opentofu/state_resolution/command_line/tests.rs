@@ -37,7 +37,7 @@ fn every_spelling_of_a_command_has_the_same_words_and_options() {
         let line = line(arguments, &[(variable, value)]);
         assert_eq!(line.words(), ["workspace", "new", "prod"], "{arguments}");
         assert_eq!(line.values("state"), ["in"], "{arguments}");
-        assert_eq!(line.doubt(), None, "{arguments}");
+        assert_eq!(line.why_unclear(), None, "{arguments}");
     }
     assert!(line("state ls", &[]).only_prints_state());
     let inherited = [("TF_CLI_ARGS_state_replace_provider", "-lock=false")];
@@ -91,10 +91,13 @@ fn words_that_may_have_another_meaning_are_doubts_that_quote_no_value() {
         ),
     ] {
         let line = line(arguments, &[("TF_CLI_ARGS", value)]);
-        assert_eq!(line.doubt().as_deref(), Some(doubt), "{arguments}");
+        assert_eq!(line.why_unclear().as_deref(), Some(doubt), "{arguments}");
     }
-    assert_eq!(line("state push -backup - -", &[]).doubt(), None);
-    assert_eq!(line("plan -lint=all -lint !core:all", &[]).doubt(), None);
+    assert_eq!(line("state push -backup - -", &[]).why_unclear(), None);
+    assert_eq!(
+        line("plan -lint=all -lint !core:all", &[]).why_unclear(),
+        None
+    );
 }
 
 /// Describes each reading of `arguments`, which `|` separates, as its words and then its options.
@@ -166,7 +169,7 @@ fn the_parsers_agree_on_a_separate_value_and_on_the_end_of_the_options() {
     ] {
         assert_eq!(readings(arguments, "", ""), [expected], "{arguments:?}");
     }
-    assert_eq!(line("import -- a.b -abc", &[]).doubt(), None);
+    assert_eq!(line("import -- a.b -abc", &[]).why_unclear(), None);
 }
 
 #[test]
@@ -202,7 +205,7 @@ fn a_command_line_that_cannot_be_read_is_a_doubt() {
         });
         let line = CommandLine::among(processes, &Default::default());
         assert_eq!(line.words().concat(), words, "{ancestors}");
-        assert_eq!(line.doubt().is_some(), has_doubt, "{ancestors}");
+        assert_eq!(line.why_unclear().is_some(), has_doubt, "{ancestors}");
     }
 }
 
@@ -239,6 +242,6 @@ fn quoted_words_are_split_into_themselves() {
             assert_eq!(parser.split(&text), (words.to_vec(), true), "{text}");
         }
         // Unquoted, it may mean anything, but has to be parsed.
-        let _ = line(&words[0], &[("TF_CLI_ARGS", &words.concat())]).doubt();
+        let _ = line(&words[0], &[("TF_CLI_ARGS", &words.concat())]).why_unclear();
     }
 }

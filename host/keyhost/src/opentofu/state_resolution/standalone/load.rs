@@ -113,7 +113,12 @@ fn load_for_state(lookup: Lookup, path: &Path, inputs: &Inputs, caller: &Caller)
     let site = Site::of(&lookup, caller)?;
     let enclosing = Enclosing::of(&lookup.environment);
     let context = Context::default().workspace(site.workspace(caller));
-    let context = prepare(context, path, lookup.is_enabled, enclosing.as_ref());
+    let context = prepare(
+        context,
+        path,
+        lookup.searches_for_configs,
+        enclosing.as_ref(),
+    );
     let config = Config::load_in(&site.variables.add_to(context), path, inputs)?;
 
     // Refuse a command that could also write a state that has another key.

@@ -116,7 +116,7 @@ impl Setup {
             address.as_slice(),
         );
         let command = Command {
-            only_edits: line.only_edits_state(),
+            only_edits: line.ignores_module_variables(),
             ..Action::Writes.into()
         };
         Case::new(doubts, command)
