@@ -407,7 +407,7 @@ impl DerivationGraph {
             Origin::Passphrase(text, _) if kdf.algorithm.stretches() => text,
             _ => computed.key(password)?,
         };
-        // Unlike a weakness, this limit also applies to the keys of stored data.
+        // Unlike a weakness, this limit also refuses a key that would only decrypt.
         if password.len() < MINIMUM_LENGTH {
             return Err(KeyError::Password(password.len()));
         }

@@ -158,7 +158,7 @@ impl Checkout {
     /// Reports a removal that the checkout lacks, or else a branch whose key file is unreadable.
     fn missing_removal(&self) -> Option<Outdated> {
         let own = &self.team.file.contents;
-        // There is one `Result` for each version. A branch that lacks the file has none.
+        // An `Err` is a version that cannot be read. A branch that lacks the file has no item.
         let versions = remote_versions::read_all(&self.path);
         let names = versions
             .iter()

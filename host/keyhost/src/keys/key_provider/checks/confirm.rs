@@ -121,7 +121,7 @@ fn confirm_targets(providers: &KeyProviders<'_>) -> Result<BTreeSet<Address>> {
 }
 
 /// Confirms the network components from which a credentials helper or an ephemeral resource takes a
-/// key. No target leads to them, and [`confirm_offline_except`] leaves them out.
+/// key. A target need not use them, and [`confirm_offline_except`] leaves them out.
 fn confirm_network_keys_of_plugins(providers: &KeyProviders<'_>) -> Result<()> {
     for plugin in providers.config.providers_in_use().unwrap_or_default() {
         if plugin.plugin() == PluginKind::KeyProvider {

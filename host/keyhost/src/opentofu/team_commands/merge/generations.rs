@@ -19,8 +19,8 @@
 //! second had never listed Bob.
 //!
 //! [`evidence`] decides what the removed holders may know. This file applies the result, and
-//! writes the [`Notes`] from which later commands can tell the same. `tests/histories` checks the
-//! rules on generated histories, against an oracle that sees who really got each secret.
+//! writes the [`Notes`] from which later commands can tell the same. The `histories` tests check
+//! the rules on generated histories, against an oracle that sees who really got each secret.
 
 mod evidence;
 mod version;

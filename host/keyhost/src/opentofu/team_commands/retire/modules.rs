@@ -178,8 +178,8 @@ impl Retirement<'_> {
     }
 
     /// With a key file per workspace, the backend may not list this file's workspace at all. If no
-    /// listed one is `affected`, the selected workspace counts as affected and without a state,
-    /// provided that it has this key file.
+    /// listed one is `affected`, the workspace that is selected in the configuration's directory
+    /// counts as affected and without a state, provided that it has this key file.
     fn add_unlisted_workspace(
         &mut self,
         module: &Module<'_>,

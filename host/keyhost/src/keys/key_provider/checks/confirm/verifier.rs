@@ -103,6 +103,7 @@ fn cache_key(config: &Config, secret: &KeySecret) -> Digest {
     Digest::of(format!("{} in {}", secret.variable, directory.display()).as_bytes())
 }
 
+/// The value depends only on the key, so a process that already has the key learns nothing from it.
 fn check_value(key: &Secret) -> [u8; 2] {
     let input = Zeroizing::new([b"keyhost verifier".as_slice(), key.expose()].concat());
     let [first, second, ..] = *Digest::of(&input).as_bytes();

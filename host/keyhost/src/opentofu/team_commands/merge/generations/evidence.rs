@@ -6,12 +6,13 @@
 //! unless they are all members again, a generation needs one of these reasons to count as unknown:
 //!
 //! 1. The numbers show it: it is the removal itself, or all generations with the previous number
-//!    are unknown. Whoever got a secret had one of those, unless they were added again.
+//!    are unknown. A secret opens one of those, so whoever knows it knows that one too.
 //! 2. It is the current generation of a version that has the removal.
 //! 3. Each version that has it has [withheld](Standing::Withheld) it from them.
 //!
-//! The file keeps the last two reasons as a *note* on the generation. Release 0.2.0 drops the notes
-//! when it changes a file, which is the cause of every case with [`Standing::AcceptedWithoutNote`].
+//! Unless the result's numbers show it, the file records the answer as a *note* on the generation.
+//! Release 0.2.0 drops the notes when it changes a file. So [`Standing::AcceptedWithoutNote`] is an
+//! exception to these rules: the other version decides whether such a generation stays accepted.
 
 use std::collections::BTreeSet;
 
