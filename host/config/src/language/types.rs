@@ -277,7 +277,8 @@ pub(crate) fn unify(types: &[Type]) -> Result<Type> {
             (false, false) => return unify_alike(family, &types),
             // cty makes no prediction beside a type that it does not know (`unifyAllAsDynamic`).
             (false, true) => return Ok(Type::Any),
-            // If this fails, cty too goes on to the general rule below.
+            // If this fails, cty too goes on to the general rule below. That hides no exceeded
+            // budget, because every later `spend` fails too.
             (true, false) => {
                 if let Ok(common) = unify_mixed(family, collections, &structures) {
                     return Ok(common);

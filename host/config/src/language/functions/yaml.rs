@@ -452,7 +452,7 @@ fn resolve(text: &str) -> Result<Option<Value>> {
         "n" | "N" | "no" | "No" | "NO" | "off" | "Off" | "OFF" | "false" | "False" | "FALSE" => {
             return Ok(Some(false.into()));
         }
-        // OpenTofu refuses NaN, but checks for it only if there is no tag.
+        // OpenTofu usually rejects NaN, but `!!null .nan` is null there.
         ".nan" | ".NaN" | ".NAN" => return Err(disputed()),
         // OpenTofu has infinite numbers, and keyhost does not.
         _ if is_infinity(text) => return Err(out_of_range()),

@@ -352,7 +352,7 @@ impl Backend {
     }
 
     /// Whether `other` has the same states. `self` may omit the connection string, which contains a
-    /// password and often comes from the environment. It may omit no other required setting.
+    /// password and often comes from the environment. No other required setting may differ.
     pub(crate) fn covers(&self, other: &Self) -> bool {
         self.compare(other, |name| {
             name == "conn_str" && !self.settings.contains_key(name)
@@ -392,7 +392,7 @@ impl Backend {
 
     /// Like [`Backend::covers`], but an omitted connection string is the one in `environment`.
     pub(crate) fn is_at(&self, other: &Self, environment: &Environment) -> bool {
-        // After `covers`, the settings differ at most in `conn_str`.
+        // `covers` has compared all the settings that affect the location, apart from `conn_str`.
         let describe = |backend: &Self| backend.describe(workspace::DEFAULT, environment);
         self.covers(other)
             && describe(self) == describe(other)

@@ -47,8 +47,8 @@ pub fn find_config(directory: &Path) -> Result<Option<PathBuf>> {
 
     let source = match lookup.origin(&caller) {
         Origin::Source(source) => source,
-        // Terragrunt reads a dependency's outputs in a temporary directory that does not name the
-        // unit. It writes no state there, so none can get the wrong key.
+        // Terragrunt only reads a dependency's outputs here, in a temporary directory whose path
+        // does not name the unit.
         Origin::Dependency => return Ok(None),
         // The original may have a configuration, so "none" would be a guess.
         Origin::UnknownUnit => {

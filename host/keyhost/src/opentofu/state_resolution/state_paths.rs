@@ -243,7 +243,8 @@ fn known_paths(backend: &Backend) -> BTreeSet<PathBuf> {
 
 /// A site for each of a module's declared locations, the initialized one, and that of its `backend`
 /// block. Errors are ignored, because a broken module must not stop the work on another. A backend
-/// that cannot be evaluated gets the default paths, so a custom `path` in it is not protected.
+/// that cannot be evaluated gets the default paths, so a custom `path` in it is protected only if
+/// `tofu init` has saved it.
 ///
 /// Each site's `backend` is local. A module with a remote backend can still have states and backups
 /// from before it moved there, so it gets the default local `backend`, and the remote one as its

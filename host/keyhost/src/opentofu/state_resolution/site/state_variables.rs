@@ -38,7 +38,7 @@ pub(crate) struct StateVariables {
     /// no declaration, or several that disagree; it then has every variable that the
     /// module's declarations set.
     pub(crate) undeclared: BTreeSet<String>,
-    /// Whether several declarations match and disagree. It only selects the error message.
+    /// Whether several declarations match and disagree. It selects the error message.
     #[serde(default)]
     is_ambiguous: bool,
 }

@@ -43,8 +43,9 @@ pub fn find_config_for_tofu(
 }
 
 /// An exported `TF_ENCRYPTION` stays in the shell when the user moves to a module with another key.
-/// So it works only where `keyhost exec` would use the configuration that it was printed for. That
-/// other configuration cannot take its place, because `tofu` already has the printed settings.
+/// So it works only where `keyhost exec` would use the configuration that it was printed for. The
+/// module's own configuration cannot take its place, because `tofu` already has the printed
+/// settings.
 fn check_exported(exported: &Path, inputs: &Inputs) -> Result<()> {
     let config = if let Some(named) = named_config() {
         // A named configuration applies to every module. Either path may be a module's directory.
