@@ -96,3 +96,33 @@ fn common_expressions_are_not_refused() {
         .collect();
     assert_eq!(compare(&expressions), [""; 0]);
 }
+
+#[test]
+#[ignore = "needs tofu: `make test`"]
+fn yaml_anchors_beside_punctuation_have_opentofus_values_or_none() {
+    let module = Module::new();
+    let documents = [
+        // An inner anchor repeats the outer one's name.
+        r"- &a [1,&a]\n- *a",
+        r"- &a [&a,1]\n- *a",
+        r"- &a [1,&a,2]\n- *a",
+        r#"- &a {\"x\":&a}\n- *a"#,
+        // OpenTofu rejects these anchors.
+        "[1,&a.b 2]",
+        "[1,[&a:b 2]]",
+        "[1,&a[2]]",
+        r#"{\"x\":&a.b 2}"#,
+        "&a,b",
+        "a: &x]",
+    ];
+    let expressions = documents.map(|document| format!("yamldecode(\"{document}\")"));
+
+    let mut different = Vec::new();
+    for (expression, expected) in expressions.iter().zip(module.tofu(&expressions)) {
+        let found = module.keyhost(expression);
+        if !matches!(found, Outcome::None(_)) && found != expected {
+            different.push(format!("{expression}: {found:?}, not {expected:?}"));
+        }
+    }
+    assert!(different.is_empty(), "{different:#?}");
+}

@@ -78,8 +78,16 @@ fn has_disputed_anchor(line: &str) -> bool {
         |character: char| !character.is_ascii_alphanumeric() && !"_-".contains(character);
     line.split_whitespace()
         .take_while(|word| !word.starts_with('#'))
-        .filter_map(|word| word.trim_start_matches(['[', '{']).strip_prefix('&'))
-        .any(|name| !name.starts_with('&') && name.contains(ends_name))
+        .flat_map(|word| word.split(ends_name_in_both))
+        .filter_map(|part| part.split_once('&'))
+        // A flow collection needs no space before an anchor, as in `[&a 1]` or `{"k":&a 1}`.
+        .filter(|(before, _)| before.is_empty() || before.ends_with(['[', '{', ':']))
+        .any(|(_, name)| !name.starts_with('&') && name.contains(ends_name))
+}
+
+/// Whether both parsers accept this character as the end of an anchor's name, as in `[&a, &b]`.
+fn ends_name_in_both(character: char) -> bool {
+    character.is_whitespace() || ",]}".contains(character)
 }
 
 fn disputed() -> Failure {
@@ -235,7 +243,7 @@ impl Decoder<'_> {
                 .text
                 .split(&format!("&{name}"))
                 .skip(1)
-                .filter(|rest| rest.starts_with(char::is_whitespace))
+                .filter(|rest| rest.starts_with(ends_name_in_both))
                 .count();
             if definitions > 1 {
                 return Err(disputed());
