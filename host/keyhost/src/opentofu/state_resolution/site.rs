@@ -154,17 +154,16 @@ impl Site {
     }
 }
 
-/// Whether the command is a `tofu init` that may configure a new backend. An option counts
-/// whatever its value, even in `-reconfigure=false`.
+/// Whether the command is a `tofu init` that may configure a new backend.
 fn configures_backend(command: &CommandLine, is_initialized: bool) -> bool {
-    // In an initialized module, it does so only with one of these options. Without them, it keeps
-    // the values of an earlier `-backend-config`.
-    let options = [
-        "backend-config",
-        "reconfigure",
-        "migrate-state",
-        "force-copy",
-    ];
-    command.words().first() == Some(&"init")
-        && (!is_initialized || options.iter().any(|name| command.has(name)))
+    if command.words().first() != Some(&"init") {
+        return false;
+    }
+
+    // In an initialized module, it does so only with one of these options. Without them, or with
+    // `-reconfigure=false`, it keeps the values of an earlier `-backend-config`.
+    let replaces_saved = ["reconfigure", "migrate-state", "force-copy"]
+        .iter()
+        .any(|name| command.flag(name) == Some(true));
+    !is_initialized || replaces_saved || command.has("backend-config")
 }
