@@ -19,7 +19,8 @@ use keyhost_config::Config;
 use keyhost_config::inputs::OWN_PREFIX;
 use keyhost_config::paths::canonical;
 
-use super::{Advice, WORKSPACE, variable_of};
+use super::Advice;
+use super::options::{WORKSPACE, variable_of};
 use crate::cli::team::TeamCommand;
 use crate::cli::values::{method_name, variable};
 use crate::cli::{Cli, Command, Exec, Global, Modules};
@@ -32,18 +33,17 @@ const VARIABLE: &str = "KEYHOST_RUN_ADVICE";
 static CURRENT: LazyLock<Mutex<Advice>> =
     LazyLock::new(|| Mutex::new(inherited().unwrap_or_default()));
 
-/// The advice for the running command.
 pub(crate) fn current() -> Advice {
     lock().clone()
 }
 
-/// Records the running command's options.
 pub(crate) fn start(Cli { global, command }: &Cli) {
     let enclosing = inherited();
     // `CURRENT` starts as the advice of the enclosing `exec`. A command that the user did not type
     // keeps that advice.
     let is_helper = match command {
-        // `tofu` runs `external` for a key. `keyhost_call` marks the calls that `exec` generated.
+        // `tofu` runs `external` for a key. `keyhost_call` marks a call that keyhost generated. Any
+        // other call has the user's options, which count if there is no enclosing `exec`.
         Command::External(external) => external.keyhost_call.is_some() || enclosing.is_some(),
         // `exec --keep` is the process that `exec` starts to supervise its leases.
         Command::Exec(exec) => exec.keep,
@@ -53,11 +53,9 @@ pub(crate) fn start(Cli { global, command }: &Cli) {
         return;
     }
 
-    let mut advice = Advice {
-        config: global.named_config(),
-        is_config_from_environment: global.named_config() != global.config,
-        ..Advice::plain()
-    };
+    let mut advice = Advice::plain();
+    advice.global.config = global.named_config();
+    advice.global.is_config_from_environment = global.named_config() != global.config;
     if let Some(outer) = enclosing {
         advice.inherit(outer, global);
     }
@@ -65,16 +63,19 @@ pub(crate) fn start(Cli { global, command }: &Cli) {
 
     match command {
         Command::Team(team) => {
-            advice.key = team.key.as_ref().map(ToString::to_string);
+            advice.options.key = team.key.as_ref().map(ToString::to_string);
             if let TeamCommand::Retire(retire) = &team.command {
-                advice.directories.clone_from(&retire.directories);
+                advice.options.directories.clone_from(&retire.directories);
             }
         }
-        Command::Credentials(command) => advice.helper.clone_from(&command.helper),
+        Command::Credentials(command) => advice.options.helper.clone_from(&command.helper),
         Command::Status(status) => advice.add_modules(&status.modules),
         Command::Rekey(rekey) => {
             advice.add_modules(&rekey.modules);
-            advice.rekeyed_workspace.clone_from(&rekey.workspace);
+            advice
+                .options
+                .rekeyed_workspace
+                .clone_from(&rekey.workspace);
         }
         Command::Exec(exec) => advice.add_exec(exec, global.allow_retired),
         _ => {}
@@ -92,13 +93,14 @@ pub(crate) fn add_config(config: &Config, options: &[String]) {
     advice.add_declarations(config);
 }
 
-/// Drops the variables from the environment of suggested commands, except those in `taken`.
+/// Makes suggested commands repeat a `TF_VAR_…` or `KEYHOST_VAR_…` only if its variable is `taken`.
 ///
-/// `status` passes the variables whose exported value at least one state uses. A state ignores that
-/// value if the `var_files` of its `states` block set the variable. Repeating the value would pass
-/// it to the `tofu` of other environments too, and a `strict` configuration refuses that.
+/// For example, the user has exported `TF_VAR_env=dev`, but `status` covers only states whose
+/// declared `var_files` set `env`. A suggested command that repeated the value would pass it to the
+/// `tofu` of other environments too, and a `strict` configuration refuses that.
 pub(crate) fn keep_exported(taken: &BTreeSet<String>) {
-    lock().retain_exported(|name| taken.contains(name));
+    let assignments = &mut lock().environment;
+    assignments.retain_exported(|name| taken.contains(name));
 }
 
 /// Aims suggested `team` commands at the key file that the running command uses.
@@ -127,44 +129,50 @@ impl Advice {
     }
 
     /// Takes over the variables of the enclosing `exec`, because the user will run the suggested
-    /// command outside it.
+    /// command outside it. `enclosing` keeps the rest, to write the `exec` that reopens its leases.
     fn inherit(&mut self, outer: Self, global: &Global) {
         // This command's own `--var-file` options replace those of `exec`.
         if global.var_file.is_empty() {
-            self.var_files = outer
+            self.global.var_files = outer
+                .global
                 .var_files
                 .iter()
                 .map(|file| file.as_ref().map(|path| outer.path_from(&self.base, path)))
                 .collect();
         }
 
-        self.variables.clone_from(&outer.variables);
-        self.required.clone_from(&outer.required);
+        self.global.variables.clone_from(&outer.global.variables);
 
         // Without `--keep-env`, `exec` removes every `KEYHOST_VAR_…` from its command's
         // environment. This process reads the other environment variables itself.
-        self.environment.clone_from(&outer.environment);
-        self.environment
+        let assignments = &mut self.environment;
+        assignments.required.clone_from(&outer.environment.required);
+        assignments.values.clone_from(&outer.environment.values);
+        assignments
+            .values
             .retain(|name, _| name.starts_with(OWN_PREFIX));
         self.enclosing = Some(Box::new(outer));
     }
 
-    /// Records the environment variables and global options that select a state or its key.
+    /// Records the environment variables and global options that select a state or its key. `None`
+    /// is printed as a placeholder for the user to fill in.
     fn add_inputs(&mut self, global: &Global) {
         for name in ["TF_DATA_DIR", WORKSPACE] {
             if let Ok(value) = env::var(name)
                 && !value.is_empty()
             {
-                self.environment.insert(name.into(), value);
+                self.environment.values.insert(name.into(), value);
             }
         }
 
         // `add_config` fills in the values that are public.
         for (name, _) in global.var.iter().flat_map(|text| variable(text)) {
-            self.variables.insert(name, None);
+            self.global.variables.insert(name, None);
         }
         for file in &global.var_file {
-            self.var_files.push((!is_pipe(file)).then(|| file.clone()));
+            self.global
+                .var_files
+                .push((!is_pipe(file)).then(|| file.clone()));
         }
     }
 
@@ -174,7 +182,7 @@ impl Advice {
         let given: BTreeMap<_, _> = options.iter().flat_map(|text| variable(text)).collect();
         for (name, value) in given {
             if config.is_public(&name, &value) {
-                self.variables.insert(name, Some(value));
+                self.global.variables.insert(name, Some(value));
             }
         }
     }
@@ -187,47 +195,51 @@ impl Advice {
                 && let Some(name) = variable_of(key)
             {
                 if config.is_public(name, value) {
-                    self.environment.insert(key.into(), value.into());
+                    self.environment.values.insert(key.into(), value.into());
                 } else if config.has_key_default(name) && !value.is_empty() {
-                    // The value cannot be printed, but without it the variable's default could
-                    // select another key. So the command makes the user supply it.
-                    self.required.insert(key.into());
+                    // The value may be secret, so it cannot be printed. But the variable has a
+                    // default that could select another key, so the command gets a placeholder.
+                    self.environment.required.insert(key.into());
                 }
             }
         }
     }
 
-    /// Records which `--var` variables `config` declares, so that a command for that configuration
-    /// can leave out the others.
+    /// Records which `--var` variables `config` declares.
     fn add_declarations(&mut self, config: &Config) {
-        if self.variables.is_empty() {
+        if self.global.variables.is_empty() {
             return;
         }
 
         let names = self
+            .global
             .variables
             .keys()
             .filter(|name| config.has_variable(name))
             .cloned()
             .collect();
-        self.declared.insert(canonical(config.directory()), names);
+        self.global
+            .declared
+            .insert(canonical(config.directory()), names);
     }
 
     fn add_modules(&mut self, modules: &Modules) {
-        self.directories.clone_from(&modules.directories);
-        self.key_file.clone_from(&modules.key_file);
-        self.tofu = modules.tofu.as_ref().map(PathBuf::from);
-        self.migrate_from = modules
+        let options = &mut self.options;
+        options.directories.clone_from(&modules.directories);
+        options.key_file.clone_from(&modules.key_file);
+        options.tofu = modules.tofu.as_ref().map(PathBuf::from);
+        options.migrate_from = modules
             .migrate_from
             .as_ref()
             .map(|method| method_name(method).into());
     }
 
     fn add_exec(&mut self, exec: &Exec, allows_retired: bool) {
+        let options = &mut self.options;
         let invocation = Invocation::new(&exec.command);
 
         // Record the program only if it is a `tofu` under another name or path, such as `tofu1.11`.
-        self.tofu = exec
+        options.tofu = exec
             .command
             .first()
             .filter(|name| invocation.is_tofu() && *name != "tofu")
@@ -240,28 +252,29 @@ impl Advice {
         // `-chdir`, `team` may `cd` there, and `rekey` and `status` take it as an operand.
         let directory = invocation.directory;
         if !directory.as_os_str().is_empty() {
-            self.chdir = Some(directory.clone());
+            options.chdir = Some(directory.clone());
             self.module = Some(directory.clone());
-            self.directories.push(directory);
+            options.directories.push(directory);
         }
 
-        self.migrate_from = exec
+        options.migrate_from = exec
             .migrate_from
             .as_ref()
             .map(|method| method_name(method).into());
         if let Some(method) = &exec.migrate_to {
-            self.exec_options
+            options
+                .exec_options
                 .push(format!("--migrate-to {}", method_name(method)));
         }
         if allows_retired {
-            self.exec_options.push("--allow-retired".into());
+            options.exec_options.push("--allow-retired".into());
         }
         if exec.keep_env {
-            self.exec_options.push("--keep-env".into());
+            options.exec_options.push("--keep-env".into());
         }
 
         if !exec.addresses.is_empty() {
-            self.leases = Some(lease_arguments(exec));
+            options.leases = Some(lease_arguments(exec));
         }
     }
 }

@@ -1,0 +1,166 @@
+//! Builders that aim an [`Advice`] at the module, workspace or team key file of one message.
+//!
+//! For example, `keyhost status` may cover many modules, but a message about the workspace `live`
+//! of `app` should suggest `TF_WORKSPACE=live keyhost exec -- tofu -chdir=app …`.
+//!
+//! Start with [`current`](super::current), apply each builder at most once, and apply one that
+//! takes a [`Selector`] last. A selector holds what makes a `team` command use one *key file*, in
+//! which a team keeps its secret.
+//!
+//! A configuration is *named* if `--config` or `KEYHOST_CONFIG` gives its path, which is then in
+//! `global.config`. Otherwise keyhost searches for it, so reaching another one takes a `cd`.
+
+use std::path::{Path, PathBuf};
+
+use keyhost::team::{Selector, TeamKey};
+use keyhost::tofu::Module;
+use keyhost::unit;
+use keyhost_config::lookup::relative_to;
+use keyhost_config::paths::canonical;
+use keyhost_config::workspace;
+
+use super::Advice;
+use super::options::WORKSPACE;
+use crate::cli::team::PROVIDER;
+use crate::operands::parent;
+
+impl Advice {
+    /// [Selects](Self::select) the team key file that is configured for a state, if there is one.
+    pub(crate) fn for_state(self, module: &Module<'_>, workspace: &str) -> Self {
+        match module.key_selector(workspace) {
+            Some(key) => self.select(&key),
+            None => self,
+        }
+    }
+
+    /// Like [`Self::select`], but leaves all commands other than `team` as they are. It copies the
+    /// advice, so a later builder does not change the options of `team` commands.
+    pub(crate) fn with_key(mut self, key: Option<&Selector>) -> Self {
+        if let Some(key) = key {
+            self.for_team = Some(Box::new(self.clone().select(key)));
+        }
+        self
+    }
+
+    /// Aims all commands at one team key file, by setting whatever chooses that file: the
+    /// directory, `--key`, the workspace and the variables.
+    pub(crate) fn select(mut self, key: &Selector) -> Self {
+        // These two could send `team` commands to another key file.
+        self.for_team = None;
+        self.module = None;
+
+        // The key file may belong to another configuration than a `team` command would find here.
+        // `--config` would apply that one to every module, so change the directory instead.
+        let found_here = unit::find_state_config(Path::new(""), Some(PROVIDER))
+            .ok()
+            .flatten()
+            .map(|path| canonical(&path));
+        if self.global.config.is_none() && found_here != Some(canonical(&key.config)) {
+            self = self.enter(parent(&key.config));
+        }
+
+        self.options.key = key.key.as_ref().map(ToString::to_string);
+        if let Some(name) = &key.workspace {
+            self.environment
+                .values
+                .insert(WORKSPACE.into(), name.clone());
+        } else if key.varies {
+            // A selector omits the default workspace. The user may have selected another one,
+            // which could choose another key file.
+            let here = self.run_directory().to_owned();
+            self = self.in_workspace(&here, workspace::DEFAULT);
+        }
+
+        // A `states` block can declare `var_files` for a state, and they override the user's own
+        // values. A `team` command gets them as `--var-file`, which has no such precedence. So drop
+        // the values that they override.
+        self.global
+            .variables
+            .retain(|name, _| !key.overridden.contains(name));
+        self.environment
+            .retain_exported(|name| key.overridden.iter().all(|other| other != name));
+        for file in &key.var_files {
+            self.global
+                .var_files
+                .push(Some(relative_to(&self.base, &canonical(file))));
+        }
+        self
+    }
+
+    /// Makes `rekey` and `status` cover every state that `config`, or its team `key`, encrypts.
+    pub(crate) fn covering(mut self, config: &Path, key: Option<&TeamKey<'_>>) -> Self {
+        let directory = parent(config);
+
+        // A configuration that is found by searching covers the modules below its directory.
+        // Configurations elsewhere in the repository may share its key file.
+        let is_found = self.global.config.is_none();
+        if is_found {
+            let top = canonical(directory);
+            let sharing_directories = key
+                .into_iter()
+                .flat_map(TeamKey::other_users)
+                .map(parent)
+                .filter(|other| !other.starts_with(&top))
+                .map(|other| relative_to(&self.base, other));
+            self.options.directories = vec![directory.to_owned()];
+            self.options.directories.extend(sharing_directories);
+        }
+
+        // Some of these states may have another key file, which this user may be unable to unlock.
+        // That happens if variables or the workspace choose the file, or if the directories hold
+        // further configurations. `--key-file` leaves those states out.
+        let has_other_configs = || {
+            is_found && (self.options.directories.len() > 1 || unit::has_nested_config(directory))
+        };
+        self.options.key_file = key
+            .filter(|key| key.varies() || has_other_configs())
+            .map(|key| key.path().to_owned());
+        self
+    }
+
+    /// Makes `rekey` and `status` search these directories.
+    pub(crate) fn searching(mut self, directories: &[PathBuf]) -> Self {
+        self.options.directories = directories.to_vec();
+        self
+    }
+
+    /// Makes commands run in the module beside `config`, where `tofu` has to run. If the user named
+    /// a configuration, they name `config`.
+    pub(crate) fn beside(mut self, config: &Path) -> Self {
+        if self.global.config.is_some() {
+            self.global.config = Some(config.to_owned());
+        }
+        self.enter(parent(config))
+    }
+
+    /// Aims commands at one of several modules, or at its state in `workspace`. `tofu` gets
+    /// `-chdir`, and a command without such an option may `cd` into the module.
+    pub(crate) fn about(mut self, module: &Path, workspace: Option<&str>) -> Self {
+        self.module = Some(module.to_owned());
+        self.options.chdir = (module != Path::new(".")).then(|| module.to_owned());
+        match workspace {
+            Some(name) => self.in_workspace(module, name),
+            None => self,
+        }
+    }
+
+    /// Sets `TF_WORKSPACE`, unless a command for `module` would use the workspace `name` anyway.
+    pub(crate) fn in_workspace(mut self, module: &Path, name: &str) -> Self {
+        // With a named configuration, commands stay in the working directory, so the workspace that
+        // is selected there counts too.
+        let differs_here = self.global.config.is_some() && workspace::chosen(&self.base) != name;
+        if differs_here || workspace::chosen(module) != name {
+            self.environment
+                .values
+                .insert(WORKSPACE.into(), name.into());
+        }
+        self
+    }
+
+    /// Leaves `TF_WORKSPACE` for the user to fill in, as after a script that used several.
+    pub(crate) fn in_unknown_workspace(mut self) -> Self {
+        self.environment.is_workspace_unknown = true;
+        self.environment.values.remove(WORKSPACE);
+        self
+    }
+}
