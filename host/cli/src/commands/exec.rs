@@ -16,6 +16,7 @@ mod leases;
 mod orphans;
 mod signals;
 mod supervisor;
+mod warnings;
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -94,7 +95,7 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
 /// command.
 fn prepare_and_run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     let mut setup = Setup::new(global, command)?;
-    encryption::warn_before(command, &setup);
+    warnings::warn_before(command, &setup);
     let is_nested = global
         .agent_client()
         .is_some_and(|outer| outer.is_available());
@@ -192,7 +193,7 @@ fn run_prepared(
 
     let code = exit_code(status?);
     if !is_nested {
-        encryption::warn_after(command, setup, code);
+        warnings::warn_after(command, setup, code);
     }
     if code != 0 {
         if let Some(check) = bypass_check {

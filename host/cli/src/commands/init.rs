@@ -39,7 +39,6 @@ use crate::{files, stderr};
 use strict::InheritedStrict;
 use unsearched::{refuse_below_team_key, unsearched_parent};
 
-/// Writes the files that a module needs, and reports them. Existing ones are kept.
 pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     let global = &global.searching(Search::States);
     if let Some(form) = command.print {
@@ -47,11 +46,12 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     }
     check_passphrase_command(&command.command)?;
 
+    // `config` is this directory's file, whether or not it exists. `inherited` is a parent's that
+    // the search finds instead, because `config` is missing or has no `state` or `plan` block.
     let config = own_config(global);
     let advice = advice::current().beside(&config);
-    // `Search::States` passes over a configuration without a `state` or `plan` block. So a parent's
-    // may apply even if `config` exists.
     let inherited = Some(global.config_path()).filter(|path| *path != config && path.is_file());
+    // `shared` is `inherited` in case 1, and otherwise `None`.
     let shared = match inherited.as_deref() {
         Some(path) if !chooses_key(command) => {
             let has_key = global.load_config()?.has_target(&TargetName::State);
@@ -60,13 +60,11 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         _ => None,
     };
 
+    // A missing configuration may have been deleted by accident. Refuse only if there is proof of
+    // that, and `init` would write a new key that the user has not asked for. Otherwise, warn.
     if !config.exists() {
-        // A configuration may have been deleted. Refuse only if there is proof of that, and the
-        // default passphrase would take over from its key. Otherwise, warn.
-        if !chooses_key(command)
-            && shared.is_none()
-            && let Some(lost) = proof_of_lost_config(&config)
-        {
+        let writes_default_key = !chooses_key(command) && shared.is_none();
+        if writes_default_key && let Some(lost) = proof_of_lost_config(&config) {
             bail!(lost.help("to start with a new passphrase instead, pass `--kdf pbkdf2`"));
         }
         if let Some(suspicion) = lost_config(&config) {
@@ -75,8 +73,7 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     }
 
     let mut report = if let Some(shared) = shared {
-        // Write no configuration: a new passphrase would lock out everyone who shares the inherited
-        // configuration.
+        // A new passphrase would lock out everyone who shares the inherited configuration.
         format!(
             "this directory already uses {}; for a separate passphrase, pass `--kdf pbkdf2`\n",
             files::shown(shared)
@@ -208,7 +205,6 @@ fn create_config(
     Ok(report)
 }
 
-/// Fails if `init` must not write a configuration at this path.
 fn check_new_config(global: &Global, config: &Path) -> anyhow::Result<()> {
     // keyhost searches only for `keyhost.hcl`, so the user may have forgotten to name a JSON file.
     ensure!(
@@ -334,6 +330,7 @@ fn check_recipients(file: &str, directory: &Path) -> anyhow::Result<()> {
 /// The instructions for encrypting the module beside `config` with the configuration `used`.
 pub(super) fn next_steps(global: &Global, config: &Path, used: &Path) -> anyhow::Result<String> {
     let inputs = global.inputs()?;
+    // A configuration that does not load gets the usual steps, and no error.
     let is_overridden = inputs.encryption.is_some()
         && Config::load(used, &inputs).is_ok_and(|loaded| loaded.is_overridden());
     // With `inputs`, the outline includes `TF_ENCRYPTION`. Its first method is the one that `tofu`
@@ -408,7 +405,6 @@ pub(super) fn own_config(global: &Global) -> PathBuf {
     }
 }
 
-/// `keyhost init --print`.
 fn print(global: &Global, format: InitPrint) -> anyhow::Result<()> {
     let (form, keyhost) = match format {
         InitPrint::Guard => return files::print(tofu::guard::CONTENTS),
@@ -416,7 +412,8 @@ fn print(global: &Global, format: InitPrint) -> anyhow::Result<()> {
         InitPrint::Env => {
             let mut words = global.program()?;
             // The settings apply in every directory, so a found configuration must not be forced on
-            // modules that have another one.
+            // modules that have another one. With `--exported-from`, keyhost uses this one where
+            // its search finds the same file, and fails elsewhere.
             let option = match global.named_config() {
                 Some(_) => "--config",
                 None => "--exported-from",

@@ -1,22 +1,25 @@
-//! Sets up encryption for the command of `keyhost exec`, and warns before and after it runs.
+//! Sets up encryption for the command of `keyhost exec`.
 //!
 //! `tofu` gets a generated `TF_ENCRYPTION` that makes it request its keys from the *agent*, the key
 //! server in this process. If keyhost cannot generate that value or unlock the key for new data,
-//! the command's [`Mode`] decides what happens, unless the user has asked for a migration:
+//! the command's [`Mode`] decides what happens:
 //!
-//! - For `tofu` itself, `exec` fails before it starts the command. But a `tofu` that only reads
-//!   can run without the key for new data.
+//! - For a `tofu` that works on a state ([`Invocation::is_tofu`]), `exec` fails before it starts
+//!   the command. But a `tofu` that only reads can run without the key for new data.
 //! - A *stateless* `tofu` command, such as `validate`, and `terraform`, which has no state
 //!   encryption, need no key, so they run.
 //! - A *wrapper* is any other program, such as Terragrunt or a script. It may never start `tofu`,
 //!   so it runs too, and the problem is left for a `tofu` that it does start.
+//!
+//! A migration adds two exceptions. It makes a failure to generate the value fatal for every
+//! command but `terraform`. And `--migrate-to` writes with another method, so it needs no key for
+//! new data.
 
 use std::path::Path;
 use std::sync::Arc;
 
 use keyhost::agent::{Agent, Session};
 use keyhost::team::Selector;
-use keyhost::tofu::diagnosis::{self, Finding};
 use keyhost::tofu::{self, Access, Invocation, Migration, Mode, OtherMethod, guard};
 use keyhost::unit;
 use keyhost_config::inputs::Inputs;
@@ -32,7 +35,6 @@ use crate::cli::{Exec, Global};
 use crate::global::unwrap_config_error;
 use crate::{advice, files, stderr};
 
-/// The value of `TF_ENCRYPTION`.
 pub(super) enum TfEncryption {
     /// Makes `tofu` call the agent.
     Settings(Zeroizing<String>),
@@ -48,11 +50,10 @@ impl TfEncryption {
     }
 }
 
-/// How the command's states are encrypted.
 pub(super) struct Setup {
     pub(super) agent: Arc<Agent>,
     /// The configuration of the module in which the command starts.
-    module: Arc<Session>,
+    pub(super) module: Arc<Session>,
     pub(super) invocation: Invocation,
     /// From `--migrate-from` or `--migrate-to`.
     pub(super) migration: Migration,
@@ -115,7 +116,8 @@ impl Setup {
 
         // The command does not inherit a `TF_VAR_…` that holds one of keyhost's secrets, so
         // `tofu` could silently use the variable's default. The agent checks that when `tofu`
-        // requests a new key, but a `tofu` that encrypts nothing requests none.
+        // requests a new key, but a `tofu` that encrypts nothing requests none. The check assumes
+        // that `tofu` gets no such variable, which need not hold with `--env`.
         if invocation.is_tofu() && !encrypts_new_data(&module, command) && command.env.is_empty() {
             invocation.check_hidden(&agent)?;
         }
@@ -168,8 +170,7 @@ impl Setup {
         let Err(error) = unlocked else {
             return Ok(());
         };
-        // Unlocking fails for lack of a key for new data, but `--migrate-to` writes with another
-        // method.
+        // `--migrate-to` needs no key for new data, so it continues whatever the error is.
         if matches!(self.migration, Migration::To(_)) {
             return Ok(());
         }
@@ -187,16 +188,9 @@ impl Setup {
         Ok(())
     }
 
-    /// Whether the generated `TF_ENCRYPTION` provides keys. It does not if it is absent, only lets
-    /// the agent check modules (`Encryption::probe`), or only makes `tofu` fail
-    /// ([`tofu::refusal`]).
-    fn provides_keys(&self) -> bool {
-        self.module.has_targets() && matches!(self.tf_encryption, Some(TfEncryption::Settings(_)))
-    }
-
     /// Whether the purpose of the command is to run `tofu` on a state. A wrapper that is given
     /// ephemeral resources (`addresses`) may be any program that wants only their values.
-    fn expects_tofu(&self, command: &Exec) -> bool {
+    pub(super) fn expects_tofu(&self, command: &Exec) -> bool {
         self.invocation.is_tofu()
             || self.invocation.mode == Mode::Wrapper && command.addresses.is_empty()
     }
@@ -217,8 +211,9 @@ impl Setup {
             return self.render_settings(global, access);
         }
 
-        // A wrapper may start `tofu` in a module whose own configuration does encrypt. The probe
-        // changes nothing for `tofu`, except that the agent can refuse such a module.
+        // A wrapper may start `tofu` in a module whose own configuration does encrypt. A *probe* is
+        // a `TF_ENCRYPTION` that provides no key, but lets the agent refuse such a module. There is
+        // none if it is certain that no configuration in the repository encrypts.
         if self.invocation.mode == Mode::Wrapper {
             let probe = global.tofu_encryption()?.probe(&self.agent)?;
             return Ok(probe.map(TfEncryption::Settings));
@@ -299,8 +294,8 @@ fn check_directory(directory: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Fails if a wrapper starts above configurations, but has none of its own. Naming one of them would
-/// give its key to the modules of the others too.
+/// Fails if a wrapper starts above configurations, but has none of its own. Naming one of them
+/// would give its key to the modules of the others too.
 fn require_root_config(global: &Global, invocation: &Invocation) -> Result<(), ConfigError> {
     let lacks_config = |directory: &Path| matches!(unit::find_config(directory), Ok(None));
     if invocation.mode == Mode::Wrapper
@@ -334,144 +329,4 @@ fn has_moved(
         && !Outline::read(&invocation.directory, inputs)
             .methods
             .contains(address)
-}
-
-/// Warns about the configuration and the module. The agent shows each of its warnings only once.
-pub(super) fn warn_before(command: &Exec, setup: &Setup) {
-    let config = setup.module.config();
-    for warning in config.warnings() {
-        setup.agent.warn_once(warning);
-    }
-    setup.agent.warn_about_search();
-
-    if !setup.expects_tofu(command) {
-        return;
-    }
-    for (name, is_written) in [
-        (TargetName::State, command.migrate_to.is_none()),
-        (TargetName::Plan, setup.invocation.saves_plan),
-    ] {
-        if is_written && tofu::is_unencrypted(config, &name) {
-            stderr::warning(&message!("the {name} stays unencrypted, as configured"));
-        }
-    }
-
-    // During a migration, the state is expected to differ from the configuration.
-    if setup.migration == Migration::None {
-        warn_about_findings(
-            setup,
-            diagnosis::before_command(&setup.agent, &setup.invocation.directory),
-        );
-    }
-}
-
-/// Explains what went wrong. The errors of `tofu`'s requests come last, where the user sees them.
-pub(super) fn warn_after(command: &Exec, setup: &Setup, exit_code: u8) {
-    if exit_code == 0 {
-        warn_if_keys_unused(command, setup);
-    }
-
-    // Exit code 2 counts as success, because `tofu plan -detailed-exitcode` uses it to report
-    // changes.
-    let succeeded = exit_code == 0 || exit_code == 2 && setup.invocation.is_tofu();
-    let mut findings = diagnosis::after_command(&setup.agent, &setup.migration, succeeded);
-    // A failed decryption is also a failed request, which `report_failed_requests` covers.
-    findings.retain(|finding| !matches!(finding, Finding::Unreadable(_)));
-    if succeeded {
-        // If the backend is remote, this lets the next run start to derive the state's key early.
-        setup.agent.remember_metadata(&setup.invocation);
-    } else {
-        let hidden = diagnosis::hidden_variables(&setup.agent, &setup.invocation);
-        warn_about_findings(setup, hidden);
-
-        // The user has already chosen which copy of the state to push.
-        if let Some(push) = diagnosis::encrypted_push(&setup.invocation) {
-            findings.retain(|finding| !matches!(finding, Finding::UnsavedState(_)));
-            findings.push(push);
-        }
-    }
-
-    warn_about_findings(setup, findings);
-    // The checks since `warn_before` may have searched the repository too, and missed directories.
-    setup.agent.warn_about_search();
-    setup.agent.repeat_key_warnings();
-    report_failed_requests(setup, succeeded);
-}
-
-/// Warns if the user ran `exec` only for its keys, but no `tofu` can have used them.
-fn warn_if_keys_unused(command: &Exec, setup: &Setup) {
-    let is_unused = match setup.invocation.mode {
-        Mode::Terraform => true,
-        Mode::Wrapper => !setup.agent.was_used(),
-        _ => false,
-    };
-    let is_for_keys =
-        setup.provides_keys() && command.addresses.is_empty() && command.migrate_to.is_none();
-    if is_unused && is_for_keys {
-        stderr::warning(&message!(
-            "the command requested no key; only tofu reads TF_ENCRYPTION, and a script must not replace it"
-        ));
-    }
-}
-
-/// Prints the errors that the agent returned to `tofu`. They are only warnings if the command
-/// succeeded despite them.
-fn report_failed_requests(setup: &Setup, succeeded: bool) {
-    let failures = diagnosis::failures_with_sessions(&setup.agent);
-    let count = failures.len();
-    for (failure, session) in failures {
-        // Under a wrapper, each failure may concern another module, with another team key.
-        if let Some(key) = session.and_then(|session| Selector::of_states(&setup.agent, &session)) {
-            advice::use_key(&key);
-        }
-
-        let advice = advice::current().among(count);
-        if succeeded {
-            stderr::warning(&advice.complete_help(&failure));
-        } else {
-            stderr::error_with(&advice, &failure.into());
-        }
-    }
-}
-
-fn warn_about_findings(setup: &Setup, findings: impl IntoIterator<Item = Finding>) {
-    let findings = Vec::from_iter(findings);
-    // The agent returns its events only once, so keep them for the remaining findings.
-    let mut events = None;
-    for finding in &findings {
-        let mut advice = advice::current().among(findings.len());
-        if let Finding::ErroredState(module)
-        | Finding::EncryptedPush {
-            directory: module, ..
-        } = finding
-        {
-            // The advice pushes a state, so it needs the right workspace. A script may have chosen
-            // that, and only the requests that the agent saw can show it.
-            let directory = Path::new(".")
-                .join(module)
-                .canonicalize()
-                .unwrap_or_default();
-            let mut workspaces: Vec<_> = events
-                .get_or_insert_with(|| setup.agent.take_events())
-                .iter()
-                .filter(|event| event.directory == directory)
-                .map(|event| &event.workspace)
-                .collect();
-            // No sorting is needed to tell one workspace from several.
-            workspaces.dedup();
-
-            advice = match workspaces[..] {
-                [] => advice,
-                [only] => advice.in_workspace(module, only),
-                _ => advice.in_unknown_workspace(),
-            };
-        }
-
-        let warning = advice.describe_in(
-            finding,
-            setup.module.providers(),
-            &setup.invocation.directory,
-        );
-        setup.agent.warn(&warning);
-    }
 }

@@ -4,6 +4,7 @@
 mod checks;
 mod summary;
 mod target;
+mod upgrade;
 
 use std::path::Path;
 
@@ -21,9 +22,9 @@ use crate::cli::oci::Add;
 use crate::error::UsageError;
 use crate::files;
 use crate::stderr::{self, ask, confirm, is_interactive};
-use checks::{Candidate, Installed};
 use summary::Summary;
 use target::Target;
+use upgrade::{Candidate, Installed};
 
 const AMBIGUOUS_KMS_GRANTS: &str =
     "cannot tell which block uses which `kms` grant, so nothing was added";
@@ -89,14 +90,14 @@ pub(super) fn run(global: &Global, command: &Add) -> anyhow::Result<()> {
     }
     if let Some(replaced) = replaced {
         if let Some(kms) = &kms {
-            checks::check_earlier_values(command, kms)?;
+            upgrade::check_earlier_values(command, kms)?;
         }
         let candidate = Candidate {
             artifact: &mut artifact,
             staged: &staged,
             described: &component,
         };
-        checks::check_metadata(
+        upgrade::check_metadata(
             global,
             command,
             &target,
@@ -251,7 +252,8 @@ fn verify_signer(
     artifact
         .verify(policy)
         .map_err(|error| match (policy.signer(), error.kind()) {
-            // A mirror has another repository's name, so it may be meant to replace any signed block.
+            // A mirror has another repository's name, so it may be meant to replace any signed
+            // block.
             (None, ErrorKind::Unsigned) if target.has_signer() => error.with_help(format!(
                 "{MIRROR_HELP}; --allow-unsigned can add a component, but cannot replace one that has a signer"
             )),

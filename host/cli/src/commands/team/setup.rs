@@ -8,6 +8,8 @@
 //! - If this directory's configuration encrypts no states, it extends that with the block.
 //! - Otherwise, if this directory has no configuration, it writes one that overrides any parent's.
 //!
+//! It also writes the *guard* file, which makes `tofu` fail when it runs without keyhost.
+//!
 //! `convert` is for a configuration that already has another key, which becomes the fallback.
 //!
 //! The key file is written before the configuration that needs it. If the command is interrupted
@@ -41,7 +43,6 @@ use crate::{advice, files, stderr};
 const TEMPLATE: &str = include_str!("../init/team.hcl");
 const AGE_TEMPLATE: &str = include_str!("../init/people.hcl");
 
-/// The members and recovery keys of a new key file.
 struct NewKeys {
     members: Vec<NewMember>,
     recovery: Vec<NewMember>,
@@ -53,16 +54,18 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
         recovery: members(&command.recovery)?,
     };
 
-    // `team` commands search upwards for a configuration with a team key or a `state` or `plan`
-    // block. `found` is that result, so it can be a parent's even if `own` exists. In that case
-    // `own` is still the file to change, so load it instead from here on.
+    // `own` is this directory's configuration, whether or not it exists. `found` is the nearest
+    // with a team key or a `state` or `plan` block, so it can be a parent's even if `own` exists.
     let own = own_config(global);
     let found = global.config_path();
+
+    // An existing `own` is the file to change, so load that one from here on.
     let global = &if own.exists() {
         global.searching(Search::Nearest)
     } else {
         global.clone()
     };
+    // `found` is missing only if there is no configuration at all.
     let config = if found.exists() {
         Some(global.load_config_without_state()?)
     } else {
@@ -82,6 +85,7 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
         }
     }
 
+    // If `--config` names a directory, `found` is that directory, and `own` is the file in it.
     let inherited = (found != own && found.is_file()).then_some(found.as_path());
     let report = configure_directory(global, &own, inherited, &keys, command)?;
     files::print(advice::current().beside(&own).complete(&report))
@@ -114,7 +118,7 @@ fn configure_directory(
     }
     report += strict.report();
 
-    // `own` is both the file that marks the directory, and the configuration that applies there.
+    // Unlike `keyhost init`, this never leaves the directory using a parent's configuration.
     let used = own;
     report += &guard::install_chosen(global, own, used, &command.guards)?;
     // `--migrate-from parent` can use only a parent that keyhost's search finds.
@@ -174,7 +178,6 @@ fn extend_config(
     Ok(report + &format!("added the team key to {name}: commit it\n") + &report_ignored(path))
 }
 
-/// Writes a new configuration with a team key.
 fn write_config(
     global: &Global,
     path: &Path,
@@ -300,7 +303,8 @@ fn key_file(config: &Path) -> String {
     quote(&format!("{stem}.team"))
 }
 
-/// Parses the text of the configuration at `path`, without `TF_ENCRYPTION`.
+/// Parses the text of the configuration at `path`, without `TF_ENCRYPTION`. [`Editable`] has
+/// refused any file that is not HCL.
 fn parse(global: &Global, path: &Path, text: &str) -> anyhow::Result<Config> {
     let text = text.trim_start_matches('\u{feff}').to_owned();
     let inputs = Inputs {
@@ -326,8 +330,8 @@ fn create_for(global: &Global, path: &Path, text: &str, keys: &NewKeys) -> anyho
 
 /// Creates the key file, or keeps an existing one with the same keys. Returns a report.
 fn create(key: &TeamKey<'_>, keys: &NewKeys) -> anyhow::Result<String> {
-    // An existing file may have come with a copy of another environment's directory. Only such a
-    // copy can expose another file's secret, because a new file gets a new secret.
+    // `copy_warning` finds an existing file that shares a secret with another, as after copying an
+    // environment's directory. A new file gets a new secret, so it can expose no other's.
     if let Some(warning) = key.copy_warning() {
         for exposure in key.exposed_files()? {
             stderr::warning(&exposure);

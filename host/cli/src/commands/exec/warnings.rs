@@ -1,0 +1,159 @@
+//! What `keyhost exec` tells the user before and after its command runs.
+//!
+//! The command's `tofu` requests its keys from the *agent*, the key server in this process. So
+//! afterwards the agent knows which requests failed. A [`Finding`] is a problem that the library
+//! has diagnosed, such as an `errored.tfstate` that `tofu` left behind. [`advice`] adds the user's
+//! options to the commands that these messages suggest.
+
+use std::path::Path;
+
+use keyhost::team::Selector;
+use keyhost::tofu::diagnosis::{self, Finding};
+use keyhost::tofu::{self, Migration, Mode};
+use keyhost_config::target::TargetName;
+use keyhost_secrets::message::message;
+
+use super::encryption::{Setup, TfEncryption};
+use crate::cli::Exec;
+use crate::{advice, stderr};
+
+/// Warns about the configuration and the module. The agent shows each of its warnings only once.
+pub(super) fn warn_before(command: &Exec, setup: &Setup) {
+    let config = setup.module.config();
+    for warning in config.warnings() {
+        setup.agent.warn_once(warning);
+    }
+    setup.agent.warn_about_search();
+
+    if !setup.expects_tofu(command) {
+        return;
+    }
+    for (name, is_written) in [
+        (TargetName::State, command.migrate_to.is_none()),
+        (TargetName::Plan, setup.invocation.saves_plan),
+    ] {
+        if is_written && tofu::is_unencrypted(config, &name) {
+            stderr::warning(&message!("the {name} stays unencrypted, as configured"));
+        }
+    }
+
+    // During a migration, the state is expected to differ from the configuration.
+    if setup.migration == Migration::None {
+        warn_about_findings(
+            setup,
+            diagnosis::before_command(&setup.agent, &setup.invocation.directory),
+        );
+    }
+}
+
+/// Explains what went wrong. The errors of `tofu`'s requests come last, where the user sees them.
+pub(super) fn warn_after(command: &Exec, setup: &Setup, exit_code: u8) {
+    if exit_code == 0 {
+        warn_if_keys_unused(command, setup);
+    }
+
+    // `tofu plan -detailed-exitcode` reports changes with exit code 2.
+    let succeeded = exit_code == 0 || exit_code == 2 && setup.invocation.is_tofu();
+    let mut findings = diagnosis::after_command(&setup.agent, &setup.migration, succeeded);
+    // A failed decryption is also a failed request, which `report_failed_requests` covers.
+    findings.retain(|finding| !matches!(finding, Finding::Unreadable(_)));
+    if succeeded {
+        // If the backend is remote, this lets the next run start to derive the state's key early.
+        setup.agent.remember_metadata(&setup.invocation);
+    } else {
+        let hidden = diagnosis::hidden_variables(&setup.agent, &setup.invocation);
+        warn_about_findings(setup, hidden);
+
+        // The user has already chosen which copy of the state to push.
+        if let Some(push) = diagnosis::encrypted_push(&setup.invocation) {
+            findings.retain(|finding| !matches!(finding, Finding::UnsavedState(_)));
+            findings.push(push);
+        }
+    }
+
+    warn_about_findings(setup, findings);
+    // The checks since `warn_before` may have searched the repository too, and missed directories.
+    setup.agent.warn_about_search();
+    setup.agent.repeat_key_warnings();
+    report_failed_requests(setup, succeeded);
+}
+
+/// Warns if the user ran `exec` only for its keys, but no `tofu` can have used them.
+fn warn_if_keys_unused(command: &Exec, setup: &Setup) {
+    let is_unused = match setup.invocation.mode {
+        Mode::Terraform => true,
+        Mode::Wrapper => !setup.agent.was_used(),
+        _ => false,
+    };
+    // Without targets, the settings provide no key, and only let the agent check modules.
+    let provides_keys = setup.module.has_targets()
+        && matches!(setup.tf_encryption, Some(TfEncryption::Settings(_)));
+    let is_for_keys = provides_keys && command.addresses.is_empty() && command.migrate_to.is_none();
+    if is_unused && is_for_keys {
+        stderr::warning(&message!(
+            "the command requested no key; only tofu reads TF_ENCRYPTION, and a script must not replace it"
+        ));
+    }
+}
+
+/// Prints the errors that the agent returned to `tofu`. They are only warnings if the command
+/// succeeded despite them.
+fn report_failed_requests(setup: &Setup, succeeded: bool) {
+    let failures = diagnosis::failures_with_sessions(&setup.agent);
+    let count = failures.len();
+    for (failure, session) in failures {
+        // Under a wrapper, each failure may concern another module, with another team key.
+        if let Some(key) = session.and_then(|session| Selector::of_states(&setup.agent, &session)) {
+            advice::use_key(&key);
+        }
+
+        let advice = advice::current().among(count);
+        if succeeded {
+            stderr::warning(&advice.complete_help(&failure));
+        } else {
+            stderr::error_with(&advice, &failure.into());
+        }
+    }
+}
+
+fn warn_about_findings(setup: &Setup, findings: impl IntoIterator<Item = Finding>) {
+    let findings = Vec::from_iter(findings);
+    // The agent returns its events only once, so keep them for the remaining findings.
+    let mut events = None;
+    for finding in &findings {
+        let mut advice = advice::current().among(findings.len());
+        if let Finding::ErroredState(module)
+        | Finding::EncryptedPush {
+            directory: module, ..
+        } = finding
+        {
+            // The advice pushes a state, so it needs the right workspace. A script may have chosen
+            // that, and only the requests that the agent saw can show it.
+            let directory = Path::new(".")
+                .join(module)
+                .canonicalize()
+                .unwrap_or_default();
+            let mut workspaces: Vec<_> = events
+                .get_or_insert_with(|| setup.agent.take_events())
+                .iter()
+                .filter(|event| event.directory == directory)
+                .map(|event| &event.workspace)
+                .collect();
+            // No sorting is needed to tell one workspace from several.
+            workspaces.dedup();
+
+            advice = match workspaces[..] {
+                [] => advice,
+                [only] => advice.in_workspace(module, only),
+                _ => advice.in_unknown_workspace(),
+            };
+        }
+
+        let warning = advice.describe_in(
+            finding,
+            setup.module.providers(),
+            &setup.invocation.directory,
+        );
+        setup.agent.warn(&warning);
+    }
+}

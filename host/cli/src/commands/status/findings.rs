@@ -1,0 +1,329 @@
+//! Collects the advice with which `keyhost status` ends, and decides whether it fails.
+//!
+//! Problems of the states fail it only with `--check`, or in a *recovery drill*, which tests that
+//! `--recovery-identity` decrypts every state. An [`Advice`] completes a suggested command with the
+//! options that select a state's key.
+//!
+//! Much of the advice concerns a team's *key file*, which holds the team's secret in *generations*.
+//! Removing a member starts a new one. Former members know the earlier ones, which are accepted
+//! until `keyhost team retire` makes them *retired*.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use anyhow::bail;
+use keyhost::team::{Exposures, recovery_advice};
+use keyhost::tofu;
+use keyhost_secrets::message::{Message, message};
+
+use crate::advice::Advice;
+use crate::cli::{Global, Status};
+use crate::commands::init::guard;
+use crate::key_versions::KeyVersions;
+use crate::modules::{self, Place};
+use crate::{error, files, stderr};
+
+#[derive(Default)]
+pub(super) struct Findings {
+    /// The KMS key versions that the members' entries in key files need.
+    key_versions: KeyVersions,
+
+    /// Searches for other key files, such as copies, that give a state's secret to more members.
+    pub(super) exposures: Exposures,
+    /// What that search could not read.
+    omissions: Vec<Message>,
+    /// A warning for each key file whose secret is exposed in that way.
+    exposed: BTreeMap<String, Message>,
+    /// Whether a configuration with `strict` uses an exposed key file.
+    refuses_exposure: bool,
+
+    /// The key files that accept earlier generations, each with its advice.
+    unretired: BTreeMap<String, Advice>,
+    /// The advice for the key files beside which a fallback accepts data from outside the team, by
+    /// their `team retire` command, so that each command is suggested once.
+    with_forgeable_fallback: BTreeMap<String, Advice>,
+
+    /// The directories of the states.
+    modules: Vec<PathBuf>,
+    /// Those that have `strict`, but no guard file to stop a `tofu` that runs without keyhost.
+    unguarded: BTreeSet<PathBuf>,
+
+    has_state: bool,
+    /// The number of states that pass a recovery drill, but lack the current generation. They do
+    /// not count as `outdated`.
+    without_current_generation: usize,
+    outdated: OutdatedStates,
+}
+
+impl Findings {
+    /// `advice` is for the state's key file.
+    pub(super) fn add(&mut self, place: &Place<'_>, status: &tofu::Status, advice: &Advice) {
+        self.modules.push(place.directory.to_owned());
+        self.has_state |= status.exists;
+        if status.lacks_guard {
+            self.unguarded.insert(place.directory.to_owned());
+        }
+        if let Some(team) = &status.team {
+            self.key_versions.add(&team.member_versions, advice);
+            if !team.accepted.is_empty() {
+                self.unretired
+                    .entry(team.file.clone())
+                    .or_insert_with(|| advice.clone());
+            }
+        }
+        if status.fallback_problems > 0 {
+            let retire = advice.command("keyhost team retire");
+            self.with_forgeable_fallback.insert(retire, advice.clone());
+        }
+
+        if status.outdated_generation.is_some() {
+            self.without_current_generation += 1;
+        } else if status.needs_rekey() {
+            self.outdated.add(place, status);
+        }
+    }
+
+    pub(super) fn add_exposure(
+        &mut self,
+        status: &tofu::Status,
+        advice: &Advice,
+    ) -> anyhow::Result<()> {
+        let Some(team) = &status.team else {
+            return Ok(());
+        };
+        let Some(message) = self
+            .exposures
+            .check(team, |warning| self.omissions.push(warning))?
+        else {
+            return Ok(());
+        };
+
+        self.refuses_exposure |= team.is_strict;
+        self.exposed.entry(team.file.clone()).or_insert_with(|| {
+            let file = files::in_shell(team.file.as_ref());
+            message.help(format!(
+                "run `{}` and commit the file, then `keyhost rekey --key-file {file}` and `{}`",
+                advice.script_line("keyhost team rotate"),
+                advice.script_line("keyhost team retire")
+            ))
+        });
+        Ok(())
+    }
+
+    pub(super) fn has_exposed_key_file(&self) -> bool {
+        !self.exposed.is_empty()
+    }
+
+    /// Prints the closing notes, and fails if the command does. `errors` have been printed.
+    pub(super) fn conclude(
+        &self,
+        global: &Global,
+        command: &Status,
+        errors: &[anyhow::Error],
+    ) -> anyhow::Result<()> {
+        self.print_notes(global);
+        // An error is likely to have named the same unreadable path.
+        if errors.is_empty() {
+            for message in &self.omissions {
+                stderr::warning(message);
+            }
+        }
+        for message in self.exposed.values() {
+            stderr::warning(message);
+        }
+
+        // This advice precedes that for outdated states, because it includes their `rekey`.
+        match self.key_versions.outdated() {
+            Some(message) if command.check && errors.is_empty() => bail!(message),
+            Some(message) => stderr::warning(&message),
+            None => {}
+        }
+
+        error::fail_if_any(errors)?;
+        if let Some(message) = self.failure(global, command) {
+            bail!(message);
+        }
+        // Without `--check`, outdated states cause no error, so this help follows their listing.
+        if let Some(advice) = &self.outdated.instead_of_rekey {
+            stderr::help(advice);
+        }
+        Ok(())
+    }
+
+    /// Roughly how many commands the closing messages suggest. [`Advice::among`] asks only whether
+    /// there are several, because each must then leave the shell in its directory for the next.
+    fn command_count(&self) -> usize {
+        self.unretired.len()
+            + self.with_forgeable_fallback.len()
+            + self.exposed.len()
+            + self.key_versions.advised()
+            + self.outdated.count
+    }
+
+    /// Prints the advice that never fails the command.
+    fn print_notes(&self, global: &Global) {
+        if !self.unguarded.is_empty() {
+            let names: Vec<_> = self
+                .unguarded
+                .iter()
+                .map(|path| match files::shown(path) {
+                    name if name == "." => "the working directory".to_owned(),
+                    name => name,
+                })
+                .collect();
+            let advice = match global.named_config() {
+                Some(_) => guard::PRINT_IN_EACH_DIRECTORY,
+                None => "run `keyhost init --all-guards` beside the keyhost.hcl that applies there",
+            };
+            stderr::note(&format!(
+                "note: no guard file stops tofu from writing an unencrypted state in {}; {advice}",
+                names.join(", ")
+            ));
+        }
+        // A guard file that Git ignores is missing in other clones.
+        if let Some(note) = guard::ignored_note(&self.modules) {
+            stderr::note(&format!("note: {note}"));
+        }
+
+        for (file, advice) in &self.unretired {
+            let advice = advice.clone().among(self.command_count());
+            let retire = advice.command("keyhost team retire");
+            stderr::note(&format!(
+                "note: {file} still accepts earlier generations, which former members can forge; once every state is current, run `{retire}` for it"
+            ));
+        }
+        self.key_versions.note_unchecked(self.command_count());
+    }
+
+    /// Why `--check` or a recovery drill fails. Only the first reason is returned. A drill's come
+    /// first, because they apply without `--check`. Outdated states precede forgeable fallbacks,
+    /// because a fallback can be removed only after the `rekey`.
+    fn failure(&self, global: &Global, command: &Status) -> Option<Message> {
+        let is_drill = global.recovery_identity.is_some();
+        if is_drill && !self.has_state {
+            return Some(message!(
+                "found no state on which to test the recovery identity",
+                help = "apply a module first, or name a directory that has a state"
+            ));
+        }
+
+        // A drill reports any problem of a state's own in these words.
+        if is_drill && self.outdated.count > 0 {
+            let states = modules::count(self.outdated.count);
+            return Some(message!(
+                "the recovery identity does not decrypt {states}",
+                help = "check the identity; after a change to the `recovery` block, run `keyhost rekey`"
+            ));
+        }
+
+        if !command.check {
+            return None;
+        }
+
+        if self.without_current_generation > 0 {
+            return Some(message!(
+                "found {} without the current generation",
+                modules::count(self.without_current_generation),
+                help = "update your checkout; if it is current, have a member run `keyhost status --check`, and follow its advice"
+            ));
+        }
+
+        if self.outdated.count > 0 {
+            return Some(self.outdated.failure());
+        }
+
+        if self.refuses_exposure {
+            return Some(message!(
+                "`strict` refuses a secret that is known outside its team",
+                help = "run the commands in the warning above"
+            ));
+        }
+
+        if self.with_forgeable_fallback.is_empty() {
+            return None;
+        }
+        let mut message =
+            message!("a fallback or an `encryption` block accepts data from outside the team");
+        for advice in self.with_forgeable_fallback.values() {
+            let advice = advice.clone().among(self.command_count());
+            let retire = advice.command("keyhost team retire --remove-fallbacks");
+            message = message.help(format!(
+                "if the fallback is in keyhost's configuration, run `{retire}`; delete or regenerate any `encryption` block that is named above"
+            ));
+        }
+        Some(message)
+    }
+}
+
+/// The states that have a problem of their own, rather than one of a key file or a fallback. A
+/// `rekey` is the usual remedy. A state is in at most one of `retired` and `undecryptable`.
+#[derive(Default)]
+struct OutdatedStates {
+    count: usize,
+    /// The advice for each one with a retired generation. A former member could have forged it, so
+    /// the user must review it first.
+    retired: Vec<String>,
+    /// How many have no other problem than that this user cannot decrypt them. They may match the
+    /// configuration.
+    undecryptable: usize,
+    has_unencrypted: bool,
+    /// Other advice, if a `rekey` would fail, or could give one of the states another environment's
+    /// key.
+    instead_of_rekey: Option<String>,
+}
+
+impl OutdatedStates {
+    fn add(&mut self, place: &Place<'_>, status: &tofu::Status) {
+        self.count += 1;
+        self.has_unencrypted |= !status.encrypted;
+        if self.instead_of_rekey.is_none() {
+            self.instead_of_rekey.clone_from(&status.instead_of_rekey);
+        }
+
+        if status.is_retired() {
+            self.retired.push(recovery_advice(place.directory));
+        } else if status.is_only_undecryptable() {
+            self.undecryptable += 1;
+        }
+    }
+
+    fn failure(&self) -> Message {
+        let differing = self.count - self.undecryptable;
+        let mut message = if differing == 0 {
+            let states = modules::count(self.count);
+            message!("cannot decrypt {states}")
+        } else {
+            message!(
+                "the configuration differs from {}",
+                modules::count(differing)
+            )
+        };
+
+        if self.count > self.retired.len() {
+            message = message.help(self.advice_for_unretired());
+        }
+        for advice in &self.retired {
+            message = message.help(advice);
+        }
+        message
+    }
+
+    fn advice_for_unretired(&self) -> String {
+        if let Some(advice) = &self.instead_of_rekey {
+            return advice.clone();
+        }
+        // This user cannot rekey a state without decrypting it.
+        if self.count == self.undecryptable + self.retired.len() {
+            return "see the problem that is listed for each state".to_owned();
+        }
+
+        let options = if self.has_unencrypted {
+            " --migrate-from unencrypted"
+        } else {
+            ""
+        };
+        format!(
+            "if the configuration is current and you can decrypt the states, run `keyhost rekey{options}`"
+        )
+    }
+}
