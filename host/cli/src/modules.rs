@@ -83,6 +83,8 @@ pub(crate) fn inventory(
         migration,
         inputs,
         move |directory, inputs| {
+            // Each module's keys come from an *agent*, keyhost's key server. It must know whether
+            // `tofu` inherits the secret variables, and may ask the agent of an enclosing `exec`.
             let options = global.agent_options_with(directory, inputs)?;
             Ok(options
                 .shares_environment(keeps_environment)
@@ -112,11 +114,11 @@ pub(crate) fn visit<T: Send>(
     let labels = Label::of(&entries);
     let progress = Progress::new(labels.len());
 
-    // A failure is wrapped in `Ok`, so that it keeps the state's team key file for its advice. But
-    // Ctrl-C at a prompt is not the state's failure. As a plain `Err`, the inventory can count that
-    // state as not started.
     let work = |module: &Module<'_>, workspace: &str| match work(module, workspace) {
+        // Ctrl-C may have cancelled a prompt. The inventory then counts the state as not started,
+        // unless the error comes from working on the state itself.
         Err(error) if terminal::is_interrupted() => Err(error),
+        // Any other result, even a failure, is paired with the team key file that its advice needs.
         result => Ok((result, module.key_selector(workspace))),
     };
 
@@ -142,7 +144,8 @@ pub(crate) fn visit<T: Send>(
             is_alone: labels.len() == 1 && visited.workspaces == 1,
             key,
         };
-        // An error without a workspace concerns the whole module, such as its configuration.
+        // An error without a workspace concerns the whole module, such as its configuration. A
+        // bare `ConfigError` gets a more specific `help:` line than one inside `keyhost::Error`.
         let result = result.map_err(|error| match place.workspace {
             Some(_) => error.into(),
             None => unwrap_config_error(error),
@@ -252,6 +255,7 @@ impl Gaps {
             // These commands print "no state" for the location, so a warning would repeat that.
             Purpose::Show | Purpose::Rewrite if gap.may_be_undeployed() => return,
             Purpose::Show => false,
+            // Even an error does not stop the command. It fails after it has visited the states.
             Purpose::Check | Purpose::Rewrite => gap.is_mistake(),
             // The person might be able to read a state that the scan missed.
             Purpose::Prove => !gap.may_be_undeployed(),
@@ -274,8 +278,7 @@ pub(crate) struct Place<'a> {
     pub(crate) workspace: Option<&'a str>,
     /// The backend location, if the module has several.
     location: Option<&'a str>,
-    /// This backend location's position among all locations, counted from 1, and their total
-    /// number.
+    /// This location's position among all locations, counted from 1, and their total number.
     pub(crate) progress: (usize, usize),
     /// Whether the command covers no other state.
     pub(crate) is_alone: bool,
@@ -297,7 +300,7 @@ impl Place<'_> {
     /// type. The text follows [`Self::name`].
     pub(crate) fn no_state(&self, location: &str) -> String {
         let is_in_name = self.location.is_some();
-        // A missing local state is reported as a gap.
+        // A missing local state is its own kind of gap, whose warning says what is missing.
         let is_local = location.starts_with("local ");
         if is_in_name || is_local {
             return "no state".to_owned();
@@ -325,7 +328,7 @@ impl Place<'_> {
 /// How an entry of the inventory is named in the output.
 struct Label {
     directory: PathBuf,
-    /// The backend location, if the module has several.
+    /// As in [`Place`].
     location: Option<String>,
 }
 
@@ -369,7 +372,6 @@ pub(crate) fn check_interrupt() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Formats a number of states, as in `1 state` or `2 states`.
 pub(crate) fn count(states: usize) -> String {
     format!("{states} state{}", if states == 1 { "" } else { "s" })
 }

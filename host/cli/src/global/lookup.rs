@@ -5,6 +5,10 @@
 //! 1. The *named* configuration, from `--config` or else `KEYHOST_CONFIG`.
 //! 2. `found_config`, if the command has done a search of its own, as [`Global::for_tofu`] does.
 //! 3. The `keyhost.hcl` in or above the working directory that the command's [`Search`] selects.
+//!    That is the nearest by default. A command that needs a state's key, such as `state decrypt`,
+//!    passes over those that encrypt nothing, unless they declare the requested key provider.
+//!
+//! A named path may be a module's directory. It is passed on as it is, for the loader to resolve.
 
 use std::path::{Path, PathBuf};
 
@@ -65,7 +69,8 @@ impl Global {
         let mut global = self.clone();
         let exported = self.exported_from.as_deref();
 
-        // `KEYHOST_CONFIG` wins over the result, but must still agree with `--exported-from`.
+        // A call with `--config` names its file itself. `KEYHOST_CONFIG` also wins over the result,
+        // but `find_config_for_tofu` must still check that it agrees with `--exported-from`.
         let needs_lookup = exported.is_some() || self.named_config().is_none();
         if self.config.is_none() && needs_lookup {
             global.found_config = unit::find_config_for_tofu(exported, address, &self.inputs()?)
@@ -74,9 +79,8 @@ impl Global {
         Ok(global)
     }
 
-    /// The selected workspace. If `--config` or `KEYHOST_CONFIG` names a module directory, this is
-    /// that directory's workspace. Otherwise it is the working directory's or, if that is the
-    /// default workspace, that of the named file's directory.
+    /// The selected workspace. If the user named a configuration, the module may be elsewhere: in
+    /// the named directory, or beside the named file if no other workspace is selected here.
     pub(crate) fn workspace(&self) -> String {
         match self.named_config() {
             Some(path) if path.is_dir() => workspace::chosen(&path),

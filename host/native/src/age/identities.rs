@@ -66,7 +66,8 @@ const COMMAND_VARIABLE: &str = "KEYHOST_AGE_IDENTITY_COMMAND";
 
 const DEFAULT_FILES: [&str; 2] = [".ssh/id_ed25519", ".ssh/id_rsa"];
 
-/// How much of a decrypted age file is read. A data key that keyhost generates has 32 bytes.
+/// How much of a decrypted age file is read; any more is ignored. A data key that keyhost generates
+/// has 32 bytes.
 const MAXIMUM_KEY_LENGTH: usize = 1 << 10;
 
 const MAXIMUM_FILE_SIZE: usize = 1 << 20;
@@ -216,7 +217,8 @@ impl Identities {
         let mut sops_keys = Vec::new();
         if self.is_default {
             sops_keys = sops::keys();
-            // These keys may be unrelated to keyhost, so their errors are ignored.
+            // `sops::keys` returns only plain age keys, which never prompt. They may be unrelated
+            // to keyhost, so their errors are ignored.
             if let Some(found) = sops_keys.iter().find_map(|key| attempt(key).ok()) {
                 return found;
             }
@@ -241,19 +243,20 @@ impl Identities {
     }
 
     /// Whether the user is a recipient, but has only the public half of that SSH key here, as when
-    /// the private key is in ssh-agent.
+    /// the private key is in ssh-agent. That shows membership, though it decrypts nothing.
     pub(super) fn lacks_private_key(&self, tags: &[String]) -> bool {
         self.is_default && ssh_directory::missing_private_key(tags).is_some()
     }
 
     /// Whether the error of the last failed [`Self::find`] names a key that could not be used, for
-    /// example because it stayed locked.
+    /// example because it stayed locked. Searches on all threads share this one answer.
     pub(super) fn has_unusable_key(&self) -> bool {
         self.has_unusable_key.load(Ordering::Relaxed)
     }
 
     /// After a search for `tags` that found nothing, whether the user may still have a matching
-    /// key. Only if not can a caller conclude that the user is not a recipient.
+    /// key. Only if not can a caller conclude that the user is not a recipient. Unlike
+    /// [`Self::has_unusable_key`], this rules out a file that cannot have such a key.
     pub(super) fn has_unread_key(&self, tags: &[String]) -> bool {
         let sources = lock(&self.sources);
         let has_unread_source = sources.iter().any(|lazy| match &lazy.source {
@@ -293,7 +296,6 @@ fn add_matching_ssh_keys(sources: &mut Vec<LazySource>, tags: &[String]) {
     }
 }
 
-/// Decrypts a wrapped key with one identity.
 pub(super) fn decrypt(wrapped: &WrappedKey, identity: &dyn age::Identity) -> Attempt<Secret> {
     match wrapped.decryptor() {
         Ok(decryptor) => decryptor.decrypt(iter::once(identity)).map(read_key),
@@ -326,7 +328,6 @@ impl LazySource {
     }
 }
 
-/// A value, a file or a command that has private keys.
 enum Source {
     /// The name of a variable or attribute, and its contents.
     Value(&'static str, Secret),

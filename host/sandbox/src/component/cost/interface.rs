@@ -83,7 +83,6 @@ impl Definitions {
     }
 }
 
-/// The running totals for one section.
 struct SectionCost<'a> {
     definitions: &'a mut Definitions,
     types: TypesRef<'a>,
@@ -134,7 +133,8 @@ impl SectionCost<'_> {
                     self.add_canonical(function?);
                 }
             }
-            // This includes nested modules and components, which the parent module estimates.
+            // The parent module estimates nested modules and components. Any other section, such as
+            // that of core types, adds nothing to an instance's estimate.
             _ => {}
         }
 
@@ -286,7 +286,7 @@ impl TypeSizes {
             }
             Kind::Value => return 1,
             // The item is defined earlier in the current section, so its type is not known yet.
-            // Assume that it is as large as the largest so far.
+            // The largest size so far is an estimate, not a bound: that type may be unmeasured.
             _ => return self.largest.max(1),
         };
 
