@@ -35,7 +35,9 @@ use crate::operands::{in_shell, parent};
 use options::{Assignments, CommandOptions, GlobalOptions};
 use suggested::{count_commands, replace_commands};
 
-pub(crate) use running::{add_config, current, keep_exported, pass_on, start, use_key};
+pub(crate) use running::{
+    add_config, current, drop_unused_exports, pass_on, select_team_key, start,
+};
 
 /// The directory, environment and options of suggested commands.
 ///
@@ -78,7 +80,7 @@ enum OtherCommands {
 impl Advice {
     /// Completes each command that is in backquotes, or indented on a line of its own.
     pub(crate) fn complete(&self, text: &str) -> String {
-        let advice = self.clone().among(count_commands(text));
+        let advice = self.clone().among_commands(count_commands(text));
         replace_commands(text, |plain| advice.command(plain))
     }
 
@@ -89,12 +91,12 @@ impl Advice {
             .iter()
             .map(|text| count_commands(text))
             .sum();
-        let advice = self.clone().among(count);
+        let advice = self.clone().among_commands(count);
         message.clone().map_advice(|text| advice.complete(text))
     }
 
     /// Records that the output suggests `count` commands.
-    pub(crate) fn among(mut self, count: usize) -> Self {
+    pub(crate) fn among_commands(mut self, count: usize) -> Self {
         if count > 1 {
             self.other_commands = OtherCommands::Present;
         }

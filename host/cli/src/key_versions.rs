@@ -38,15 +38,15 @@ impl KeyVersions {
             .count()
     }
 
-    /// Prints a note for each entry that may need an earlier version. The whole output suggests this
-    /// number of `commands`.
+    /// Prints a note for each entry that may need an earlier version. The whole output suggests
+    /// this number of `commands`.
     pub(crate) fn note_unchecked(&self, commands: usize) {
         for ((file, subject), (version, advice)) in &self.versions {
             let Some(reason) = &version.unchecked else {
                 continue;
             };
 
-            let advice = advice.clone().among(commands);
+            let advice = advice.clone().among_commands(commands);
             if version.has_changed_block {
                 stderr::note(&format!(
                     "note: the entry for {subject} in {file} was not checked: {reason}; if you edited the block, run `{}` before you disable the old master key",

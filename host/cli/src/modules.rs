@@ -1,12 +1,12 @@
 //! Runs a command such as `status` or `rekey` on every state below the given directories.
 //!
-//! [`select`] sets up an [`Inventory`], the library's search for modules. [`visit`] scans with it,
-//! and works on each state. A module has one or more *locations*, each a set of backend settings
-//! such as an S3 bucket and key, and a location has one state per workspace.
+//! [`inventory_with_options`] sets up an [`Inventory`], the library's search for modules. [`visit`]
+//! scans with it, and works on each state. A module has one or more *locations*, each a set of
+//! backend settings such as an S3 bucket and key, and a location has one state per workspace.
 //!
 //! The scan cannot always know every location. A [`Gap`] is evidence that it may have missed a
-//! state, such as a backend file that no configuration declares. The command's [`Purpose`] decides
-//! whether a gap is an error or a warning.
+//! state, such as a backend file that no configuration declares. The command's [`ScanPurpose`]
+//! decides whether a gap is an error or a warning.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -31,7 +31,7 @@ use crate::{files, stderr};
 
 /// What a command does with the states, which decides how strict it is about gaps.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub(crate) enum ScanPurpose {
     /// `status`.
     Show,
     /// `status --check`.
@@ -43,7 +43,7 @@ pub(crate) enum Purpose {
 }
 
 /// Like [`inventory`], for a command that has `--jobs`, `--tofu` and `--key-file`.
-pub(crate) fn select<'a>(
+pub(crate) fn inventory_with_options<'a>(
     global: &'a Global,
     arguments: &Modules,
     encryption: Encryption,
@@ -98,7 +98,7 @@ pub(crate) fn inventory(
 pub(crate) fn visit<T: Send>(
     global: &Global,
     arguments: &Modules,
-    purpose: Purpose,
+    purpose: ScanPurpose,
     inventory: &mut Inventory<'_>,
     work: impl Fn(&Module<'_>, &str) -> keyhost::Result<T> + Sync,
     mut report: impl FnMut(&Place<'_>, anyhow::Result<T>) -> anyhow::Result<()> + Send,
@@ -179,10 +179,10 @@ fn scan(
     global: &Global,
     inventory: &mut Inventory<'_>,
     arguments: &Modules,
-    purpose: Purpose,
+    purpose: ScanPurpose,
 ) -> anyhow::Result<(Vec<Entry>, Gaps)> {
     let mut entries = inventory.scan(&arguments.directories);
-    if purpose == Purpose::Rewrite && global.allow_retired {
+    if purpose == ScanPurpose::Rewrite && global.allow_retired {
         keep_named(&mut entries, &arguments.directories)?;
     }
 
@@ -241,7 +241,7 @@ pub(crate) fn note_skipped(entry: &Entry) -> bool {
 /// Prints each gap as it is found, and collects those that must fail the command.
 #[must_use]
 pub(crate) struct Gaps {
-    purpose: Purpose,
+    purpose: ScanPurpose,
     /// These have been printed already.
     pub(crate) errors: Vec<anyhow::Error>,
 }
@@ -253,12 +253,12 @@ impl Gaps {
     fn report(&mut self, gap: Gap) {
         let is_error = match self.purpose {
             // These commands print "no state" for the location, so a warning would repeat that.
-            Purpose::Show | Purpose::Rewrite if gap.may_be_undeployed() => return,
-            Purpose::Show => false,
+            ScanPurpose::Show | ScanPurpose::Rewrite if gap.may_be_undeployed() => return,
+            ScanPurpose::Show => false,
             // Even an error does not stop the command. It fails after it has visited the states.
-            Purpose::Check | Purpose::Rewrite => gap.is_mistake(),
+            ScanPurpose::Check | ScanPurpose::Rewrite => gap.is_mistake(),
             // The person might be able to read a state that the scan missed.
-            Purpose::Prove => !gap.may_be_undeployed(),
+            ScanPurpose::Prove => !gap.may_be_undeployed(),
         };
         if !is_error {
             stderr::warning(&gap.explain());
@@ -293,7 +293,7 @@ impl Place<'_> {
         advice::current()
             .streamed()
             .about(self.directory, self.workspace)
-            .with_key(self.key.as_ref())
+            .with_team_key_file(self.key.as_ref())
     }
 
     /// Says that there is no state at `location`, a description that starts with the backend's

@@ -25,26 +25,26 @@ use crate::cli::team::PROVIDER;
 use crate::operands::parent;
 
 impl Advice {
-    /// [Selects](Self::select) the team key file that is configured for a state, if there is one.
+    /// Like [`Self::for_key_file`], for the key file of a state, if one is configured.
     pub(crate) fn for_state(self, module: &Module<'_>, workspace: &str) -> Self {
         match module.key_selector(workspace) {
-            Some(key) => self.select(&key),
+            Some(key) => self.for_key_file(&key),
             None => self,
         }
     }
 
-    /// Like [`Self::select`], but leaves all commands other than `team` as they are. It copies the
-    /// advice, so a later builder does not change the options of `team` commands.
-    pub(crate) fn with_key(mut self, key: Option<&Selector>) -> Self {
+    /// Like [`Self::for_key_file`], but leaves all commands other than `team` as they are. It
+    /// copies the advice, so a later builder does not change the options of `team` commands.
+    pub(crate) fn with_team_key_file(mut self, key: Option<&Selector>) -> Self {
         if let Some(key) = key {
-            self.for_team = Some(Box::new(self.clone().select(key)));
+            self.for_team = Some(Box::new(self.clone().for_key_file(key)));
         }
         self
     }
 
     /// Aims all commands at one team key file, by setting whatever chooses that file: the
     /// directory, `--key`, the workspace and the variables.
-    pub(crate) fn select(mut self, key: &Selector) -> Self {
+    pub(crate) fn for_key_file(mut self, key: &Selector) -> Self {
         // These two could send `team` commands to another key file.
         self.for_team = None;
         self.module = None;

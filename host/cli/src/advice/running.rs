@@ -98,14 +98,14 @@ pub(crate) fn add_config(config: &Config, options: &[String]) {
 /// For example, the user has exported `TF_VAR_env=dev`, but `status` covers only states whose
 /// declared `var_files` set `env`. A suggested command that repeated the value would pass it to the
 /// `tofu` of other environments too, and a `strict` configuration refuses that.
-pub(crate) fn keep_exported(taken: &BTreeSet<String>) {
+pub(crate) fn drop_unused_exports(taken: &BTreeSet<String>) {
     let assignments = &mut lock().environment;
     assignments.retain_exported(|name| taken.contains(name));
 }
 
 /// Aims suggested `team` commands at the key file that the running command uses.
-pub(crate) fn use_key(key: &Selector) {
-    let advice = current().with_key(Some(key));
+pub(crate) fn select_team_key(key: &Selector) {
+    let advice = current().with_team_key_file(Some(key));
     *lock() = advice;
 }
 

@@ -163,7 +163,7 @@ fn check_config(global: &Global, report: &mut Report) {
     report.add("configuration", Ok(files::shown(&global.config_path())));
     // Make the `keyhost team` commands that the report suggests select this module's key file.
     if let Some(key) = team_key_of_location(global, &config) {
-        advice::use_key(&key);
+        advice::select_team_key(&key);
     }
 
     let has_agent = is_under_exec(global);
@@ -408,7 +408,7 @@ fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow
     }
 
     // If several commands are suggested, each must leave the shell in its directory for the next.
-    let advice = advice::current().among(findings.len());
+    let advice = advice::current().among_commands(findings.len());
     for finding in findings {
         let message = advice
             .clone()
@@ -512,8 +512,8 @@ fn try_method(global: &Global, config: &Config, target: Target) -> anyhow::Resul
 /// time creates that key, which a check must not do.
 ///
 /// Loading a plugin writes to an existing store as it does for any other command. During a change
-/// of the store's method, it re-encrypts the store's key, or deletes the copy for the old method. It
-/// also records the key of a provider that a block with storage uses for the first time.
+/// of the store's method, it re-encrypts the store's key, or deletes the copy for the old method.
+/// It also records the key of a provider that a block with storage uses for the first time.
 fn storage_for_checks(global: &Global, config: &Config) -> anyhow::Result<Arc<dyn Storage>> {
     if config.has_target(&TargetName::Storage) {
         let storage = global.storage(config)?;

@@ -78,7 +78,7 @@ fn respond(
 ) -> anyhow::Result<()> {
     callback.respond(files::standard_input()?, io::stdout(), |config| {
         let options = Options::new(config, inputs).lookup(callback.uses_lookup());
-        Agent::new(global().with_providers(options))
+        Agent::new(global().configure_agent(options))
     })?;
     Ok(())
 }

@@ -10,7 +10,7 @@ use keyhost_secrets::shown_text::sanitize;
 use crate::advice::{self, Advice};
 use crate::cli::{Global, Rekey};
 use crate::key_versions::KeyVersions;
-use crate::modules::{self, Place, Purpose};
+use crate::modules::{self, Place, ScanPurpose};
 use crate::{error, stderr};
 
 /// Re-encrypts states in their backends.
@@ -20,7 +20,8 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
         None => command.modules.migration(),
     };
     let encryption = global.tofu_encryption()?;
-    let mut inventory = modules::select(global, &command.modules, encryption, migration)?;
+    let mut inventory =
+        modules::inventory_with_options(global, &command.modules, encryption, migration)?;
     if let Some(name) = &command.workspace {
         inventory = inventory.workspace(name.clone());
     }
@@ -29,7 +30,7 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
     let gaps = modules::visit(
         global,
         &command.modules,
-        Purpose::Rewrite,
+        ScanPurpose::Rewrite,
         &mut inventory,
         |module, workspace| rekey(command, module, workspace),
         |place, result| {
@@ -179,7 +180,7 @@ impl Report {
     }
 
     fn warn_about_leftovers(&self) {
-        let advice = advice::current().among(self.commands());
+        let advice = advice::current().among_commands(self.commands());
         let warn = |finding| stderr::warning(&advice.clone().describe(&finding));
         for path in &self.backups {
             warn(Finding::UnencryptedBackup(path.clone()));
@@ -220,7 +221,7 @@ impl Report {
                 } else {
                     ("", "earlier generations")
                 };
-                let advice = retirement.advice.clone().among(self.commands());
+                let advice = retirement.advice.clone().among_commands(self.commands());
                 let retire = advice.command(&format!("keyhost team retire{option}"));
                 stderr::note(&format!("To stop accepting {what}, run `{retire}`."));
             }

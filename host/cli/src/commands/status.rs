@@ -29,7 +29,7 @@ use crate::advice::{self, Advice};
 use crate::cli::{Format, Global, Status};
 use crate::color::Color;
 use crate::error::{self, UsageError};
-use crate::modules::{self, Place, Purpose};
+use crate::modules::{self, Place, ScanPurpose};
 use crate::{files, stderr};
 
 const NO_ACCESS: &str = "no access found";
@@ -44,11 +44,12 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
         .access(tofu::Access::ReadOnly)
         .recovery_drill(is_drill);
     let migration = command.modules.migration();
-    let mut inventory = modules::select(global, &command.modules, encryption, migration)?;
+    let mut inventory =
+        modules::inventory_with_options(global, &command.modules, encryption, migration)?;
 
     let mut report = Report::default();
     // Only a proof is worth opening every file that Git ignores in the search for other key files.
-    if purpose != Purpose::Prove {
+    if purpose != ScanPurpose::Prove {
         report.findings.exposures = Exposures::quick();
     }
     let gaps = modules::visit(
@@ -68,14 +69,14 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
     // Suggested commands repeat the variables that this one got from the environment. Leave out
     // those that no state uses, which is known only if every state was examined.
     if report.errors.is_empty() && !report.entries.is_empty() {
-        advice::keep_exported(&report.environment_variables);
+        advice::drop_unused_exports(&report.environment_variables);
     }
 
     match command.format {
         Format::Json => files::print_json(&report.entries)?,
         Format::Text => files::print(report.keys.text())?,
     }
-    if purpose != Purpose::Prove {
+    if purpose != ScanPurpose::Prove {
         return report.findings.conclude(global, command, &report.errors);
     }
 
@@ -87,19 +88,19 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
 }
 
 /// `Show` by default, `Check` for `--check`, and `Prove` for `--check --without`.
-fn purpose(global: &Global, command: &Status, without: &[Who]) -> Result<Purpose, UsageError> {
+fn purpose(global: &Global, command: &Status, without: &[Who]) -> Result<ScanPurpose, UsageError> {
     if !command.check {
-        return Ok(Purpose::Show);
+        return Ok(ScanPurpose::Show);
     }
     if without.is_empty() {
-        return Ok(Purpose::Check);
+        return Ok(ScanPurpose::Check);
     }
 
     if global.recovery_identity.is_some() || global.allow_retired {
         let text = "--without cannot be used with --recovery-identity or --allow-retired";
         return Err(UsageError::new(text));
     }
-    Ok(Purpose::Prove)
+    Ok(ScanPurpose::Prove)
 }
 
 struct Examined {
@@ -116,19 +117,19 @@ struct Examined {
 fn examine(
     module: &tofu::Module<'_>,
     workspace: &str,
-    purpose: Purpose,
+    purpose: ScanPurpose,
 ) -> keyhost::Result<Option<Examined>> {
     let mut status = module.status(workspace)?;
     // Only a drill sets `outdated_generation`. Without `--check`, a drill asks only whether the
     // recovery identity decrypts the state, so an outdated generation is no problem.
-    if purpose == Purpose::Show {
+    if purpose == ScanPurpose::Show {
         status.outdated_generation = None;
     }
     status.problems.extend(status.outdated_generation.clone());
 
     let is_cancelled = terminal::is_interrupted() && status.encrypted && status.method.is_none();
     let access = match purpose {
-        Purpose::Prove => module.access(workspace, &status)?,
+        ScanPurpose::Prove => module.access(workspace, &status)?,
         _ => Access::default(),
     };
 

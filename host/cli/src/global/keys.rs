@@ -104,12 +104,12 @@ impl Global {
 
         // Unless the user named a configuration, the agent searches for that of each module.
         let options = Options::new(path, inputs).lookup(self.named_config().is_none());
-        Ok(self.with_providers(options))
+        Ok(self.configure_agent(options))
     }
 
     /// Sets up an agent's key providers with this command's cache, log, terminal and decryption
     /// options.
-    pub(crate) fn with_providers(&self, options: Options) -> Options {
+    pub(crate) fn configure_agent(&self, options: Options) -> Options {
         let directory = self.cache_dir.clone();
         let log = self.log_sink();
         let identity = self.recovery_identity.clone();

@@ -111,7 +111,7 @@ impl Setup {
         // must select the same one.
         let module = invocation.session(&agent)?;
         if let Some(key) = Selector::of_states(&agent, &module).filter(|key| key.varies) {
-            advice::use_key(&key);
+            advice::select_team_key(&key);
         }
 
         // The command does not inherit a `TF_VAR_…` that holds one of keyhost's secrets, so

@@ -104,10 +104,10 @@ fn report_failed_requests(setup: &Setup, succeeded: bool) {
     for (failure, session) in failures {
         // Under a wrapper, each failure may concern another module, with another team key.
         if let Some(key) = session.and_then(|session| Selector::of_states(&setup.agent, &session)) {
-            advice::use_key(&key);
+            advice::select_team_key(&key);
         }
 
-        let advice = advice::current().among(count);
+        let advice = advice::current().among_commands(count);
         if succeeded {
             stderr::warning(&advice.complete_help(&failure));
         } else {
@@ -121,7 +121,7 @@ fn warn_about_findings(setup: &Setup, findings: impl IntoIterator<Item = Finding
     // The agent returns its events only once, so keep them for the remaining findings.
     let mut events = None;
     for finding in &findings {
-        let mut advice = advice::current().among(findings.len());
+        let mut advice = advice::current().among_commands(findings.len());
         if let Finding::ErroredState(module)
         | Finding::EncryptedPush {
             directory: module, ..

@@ -150,8 +150,9 @@ impl Findings {
         Ok(())
     }
 
-    /// Roughly how many commands the closing messages suggest. [`Advice::among`] asks only whether
-    /// there are several, because each must then leave the shell in its directory for the next.
+    /// Roughly how many commands the closing messages suggest. [`Advice::among_commands`] asks only
+    /// whether there are several, because each must then leave the shell in its directory for the
+    /// next.
     fn command_count(&self) -> usize {
         self.unretired.len()
             + self.with_forgeable_fallback.len()
@@ -186,7 +187,7 @@ impl Findings {
         }
 
         for (file, advice) in &self.unretired {
-            let advice = advice.clone().among(self.command_count());
+            let advice = advice.clone().among_commands(self.command_count());
             let retire = advice.command("keyhost team retire");
             stderr::note(&format!(
                 "note: {file} still accepts earlier generations, which former members can forge; once every state is current, run `{retire}` for it"
@@ -245,7 +246,7 @@ impl Findings {
         let mut message =
             message!("a fallback or an `encryption` block accepts data from outside the team");
         for advice in self.with_forgeable_fallback.values() {
-            let advice = advice.clone().among(self.command_count());
+            let advice = advice.clone().among_commands(self.command_count());
             let retire = advice.command("keyhost team retire --remove-fallbacks");
             message = message.help(format!(
                 "if the fallback is in keyhost's configuration, run `{retire}`; delete or regenerate any `encryption` block that is named above"

@@ -286,7 +286,7 @@ pub(super) fn describe_access(
 fn step_line(step: &Step, rekey: &Advice, named: &[PathBuf]) -> String {
     let team = |selector: &Selector, arguments: String| {
         advice::current()
-            .select(selector)
+            .for_key_file(selector)
             .script_line(&format!("keyhost team{arguments}"))
     };
 

@@ -49,7 +49,7 @@ pub(super) fn run(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> a
     for directory in &directories {
         retirement.require_complete(directory);
     }
-    let shared_advice = advice::current().among(entries.len());
+    let shared_advice = advice::current().among_commands(entries.len());
     for entry in entries {
         modules::note_skipped(&entry);
         let advice = shared_advice.clone().about(&entry.directory, None);
