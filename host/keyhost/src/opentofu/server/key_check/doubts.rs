@@ -165,9 +165,12 @@ impl Doubts {
         // `variable` returns `None` unless its doubt applies.
         for variable in comparison.shared_variables(tofu, addresses) {
             if variable.is_known() {
-                self.add_cause(DoubtKind::Override, variable.given_value());
+                self.add_cause(DoubtKind::Override, variable.contradicted_given_value());
             } else if tofu.is_typed {
-                self.add_cause(DoubtKind::PossibleOverride, variable.given_value());
+                self.add_cause(
+                    DoubtKind::PossibleOverride,
+                    variable.contradicted_given_value(),
+                );
                 self.add_cause(DoubtKind::UncheckedDefault, variable.unchecked_default());
                 self.add_cause(DoubtKind::UncheckedValue, variable.unchecked_value());
             }
@@ -347,7 +350,7 @@ impl Doubts {
         for address in selection::of(comparison.providers, addresses).aliases {
             // Asking costs a login and two KMS requests. A command that stores nothing needs it
             // only if a variable such as `AWS_PROFILE` differs between the two environments.
-            let account_difference = comparison.account(&address);
+            let account_difference = comparison.account_difference(&address);
             if !tofu.command.stores_data() && account_difference.is_none() {
                 continue;
             }
