@@ -21,7 +21,6 @@ mod blocks;
 mod targets;
 mod writer;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::ffi::OsString;
 use std::path::Path;
@@ -32,24 +31,24 @@ use keyhost_config::Config;
 use keyhost_config::target::TargetName;
 use keyhost_policy::log::NoLog;
 use keyhost_sandbox::component::cache::Cache;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::Message;
 use zeroize::Zeroizing;
 
 use super::agent::Agent;
 use super::agent::invocation::{Invocation, Mode};
-use super::agent::protocol::{Callback, Expected, Keys};
+use super::agent::protocol::{Callback, Expected};
 use super::state_resolution::resolver::Unit;
 use super::state_resolution::survey::Survey;
 use super::state_resolution::tree::Tree;
 use crate::error::{Result, failure};
-use crate::keys::external_key_provider::names::{self, COMMON_KEY};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::keys::overridden;
 use crate::paths::{canonical, directory_of};
 use blocks::Blocks;
-use targets::{Target, ensure_state_target, other_sources, plaintext, targets};
-use writer::{Writer, add_plaintext_probe};
+use targets::{ensure_state_target, targets};
+use writer::Writer;
+use writer::probe::add_plaintext_probe;
 
 /// Options for the generated `TF_ENCRYPTION`.
 #[derive(Clone, Debug)]
@@ -58,6 +57,7 @@ pub struct Encryption {
     program: Vec<String>,
     pub(super) migration: Migration,
     pub(super) access: Access,
+    /// See [`Encryption::recovery_drill`].
     pub(crate) is_drill: bool,
     pub(super) scope: Scope,
     /// If keyhost itself starts `tofu`, the directory and workspace that it intends. Each call
@@ -84,7 +84,8 @@ pub enum Access {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Scope {
     Everything,
-    /// Commands in a scratch module, which has no plans or remote states.
+    /// keyhost's own commands in a *scratch module*: a temporary one with only a unit's backend
+    /// settings. It has no plans or remote states.
     State,
     /// Commands that only configure the backend or list its workspaces. They can neither read nor
     /// write a state.
@@ -153,11 +154,12 @@ impl Encryption {
     /// key or the key of a `strict` configuration for a command that writes.
     pub fn render(&self, agent: &Agent, invocation: &Invocation) -> Result<Zeroizing<String>> {
         let unit = invocation.unit(agent)?;
-        // An inherited `TF_ENCRYPTION` may have overridden the configured key. That is checked
-        // here, because with an unencrypted method, `tofu` would never call the agent.
-        if invocation.mode == Mode::ReadWrite
-            && (invocation.stores_data() || invocation.creates_workspace())
-        {
+        // A leftover `TF_ENCRYPTION` may have overridden the configured key. With an unencrypted
+        // method, `tofu` would never call the agent, so a write by `tofu` itself is checked here.
+        // A wrapper's `tofu` commands are not known yet. The agent checks each when it calls.
+        let is_writing_tofu = invocation.mode == Mode::ReadWrite
+            && (invocation.stores_data() || invocation.creates_workspace());
+        if is_writing_tofu {
             overridden::check(agent.session(&unit.loaded).providers())?;
         }
 
@@ -199,8 +201,7 @@ impl Encryption {
     }
 
     /// Like [`Encryption::render`], for the commands that keyhost itself runs on a unit's state.
-    /// `module` is the directory whose files `tofu` reads. It may be a *scratch module*: a
-    /// temporary one with only the unit's backend settings.
+    /// `module` is the directory whose files `tofu` reads. It may be a [scratch one](Scope::State).
     pub(super) fn render_state_command(
         &self,
         agent: &Agent,
@@ -209,7 +210,7 @@ impl Encryption {
     ) -> Result<Zeroizing<String>> {
         let mut survey = Survey::of_module(&unit.site.working, agent.environment());
         // A scratch module has no data sources or fallbacks. But the real module's `encryption`
-        // block must still find its metadata in the state that is written.
+        // block must still find its metadata in the state that is written, so those names stay.
         if module != unit.site.working {
             survey = Survey {
                 own_keys: survey.own_keys,
@@ -235,149 +236,48 @@ impl Encryption {
                 "states can be migrated only from a parent's key, not to it",
             ));
         }
+        // The agent needs the same program if it starts a `tofu` itself, to read a state's key.
         agent.callback_program.get_or_init(|| self.program.clone());
 
         let session = agent.session(&unit.loaded);
         let mut targets = targets(session.providers(), survey, &self.migration)?;
-        // Read-only access needs a `state` target, to refuse writes.
+        // A scratch module opens the real backend. Its `state` target is what refuses a write, so it
+        // needs one even if the configuration encrypts only plans.
         if self.scope == Scope::State && self.access == Access::ReadOnly {
             ensure_state_target(&mut targets);
         }
-        let other_sources = other_sources(agent, invocation, survey, &targets);
-        let state = session.providers().decide(&TargetName::State)?;
-        let writes_plaintext = self.access != Access::ReadOnly && state.writer().is_plaintext();
-        let plaintext = plaintext(
-            &self.migration,
-            writes_plaintext,
-            invocation,
-            &targets,
-            &other_sources,
-        );
 
-        let keys = if self.is_drill {
-            Keys::Recovery
-        } else if self.migration.method() == Some(&OtherMethod::Parent) {
-            Keys::WithParents
-        } else {
-            Keys::Usual
-        };
-
-        let mut writer = Writer {
-            encryption: self,
-            access: self.access,
-            invocation,
-            agent,
-            loaded: &unit.loaded,
-            providers: session.providers(),
-            known_keys: known_keys(agent, unit),
-            own_keys: &survey.own_keys,
-            other_sources: &other_sources,
-            plaintext,
-            keys,
-            blocks: Blocks::default(),
-            shared_recorders: BTreeMap::new(),
-        };
-        if self.scope == Scope::Backend {
-            writer.inaccessible_state()?;
-            return blocks::format(writer.blocks.into_body()).map(Zeroizing::new);
+        let providers = session.providers();
+        let mut writer = Writer::new(self, agent, unit, providers, invocation, survey, &targets)?;
+        match self.scope {
+            Scope::Backend => writer.add_inaccessible_state()?,
+            Scope::State | Scope::Everything => writer.add_targets(&targets)?,
         }
-
-        // `tofu` requests no key to write a state with a method that is not keyhost's. If the agent
-        // still has something to check, a dummy target, the *probe*, makes `tofu` call it anyway.
-        let exports_blocks = self.migration == Migration::To(OtherMethod::OpenTofu);
-        if invocation.mode == Mode::Wrapper && writes_plaintext {
-            // The wrapper may reach a unit whose own configuration encrypts.
-            add_plaintext_probe(self, agent, &mut writer.blocks)?;
-        } else if exports_blocks && self.access != Access::ReadOnly {
-            // `tofu` runs copies of the key provider blocks, whose values the agent has to check.
-            writer.add_export_probe()?;
-        }
-
-        self.write_targets(&mut writer, targets, survey)?;
-        blocks::format(writer.blocks.into_body()).map(Zeroizing::new)
-    }
-
-    fn write_targets(
-        &self,
-        writer: &mut Writer<'_>,
-        targets: Vec<Target>,
-        survey: &Survey,
-    ) -> Result<()> {
-        for target in targets {
-            // `tofu state` has no plan, so an enforced `plan` target must not stop its migration.
-            let is_unused_plan =
-                target.name == TargetName::Plan && writer.invocation.is_state_command();
-            if !is_unused_plan {
-                check_enforced(&target)?;
-            }
-            if self.scope == Scope::State && target.name != TargetName::State {
-                continue;
-            }
-
-            match (&target.name, &self.migration) {
-                // After a migration away from keyhost, plans are no longer keyhost's to encrypt.
-                (TargetName::Plan, Migration::To(_)) => {}
-                // A migration from another method applies only to states, so plans keep their keys.
-                (TargetName::Plan, _) => {
-                    writer.target(&target, &Migration::None, survey.has_plan_fallback)?
-                }
-                (TargetName::State, migration) => {
-                    writer.target(&target, migration, survey.has_state_fallback)?
-                }
-                // The survey records no fallbacks of remote states.
-                (_, migration) => writer.target(&target, migration, false)?,
-            }
-        }
-        Ok(())
+        writer.into_text()
     }
 }
 
 /// Adds the modules in which a wrapper is likely to start `tofu`.
 fn survey_for_wrapper(survey: &mut Survey, agent: &Agent, unit: &Unit, invocation: &Invocation) {
+    // It may also start `tofu` in a module that the search below misses. A team key then needs a
+    // default for remote states even if no surveyed module reads one.
     survey.is_incomplete = true;
 
-    // A configuration that keyhost has searched for applies to the modules below it. One that the
-    // user has named applies to every module, wherever the file is.
     let lookup = &agent.resolver.lookup;
-    let top = directory_of(&unit.loaded.path);
     if lookup.searches_for_configs {
+        // A configuration that keyhost has searched for applies to the modules below it.
+        let top = directory_of(&unit.loaded.path);
         for listing in &lookup.tree().listings {
             if listing.path.starts_with(&top) {
                 survey.add(listing);
             }
         }
     } else {
+        // A file that the user has named can be anywhere, so the command's directory is searched.
         for listing in &Tree::read(&canonical(&invocation.directory)).listings {
             survey.add(listing);
         }
     }
-}
-
-/// Refuses a target that is `enforced`, but would accept unencrypted data, as in a migration.
-fn check_enforced(target: &Target) -> Result<()> {
-    if !(target.enforced && target.accepts_plaintext()) {
-        return Ok(());
-    }
-
-    let help = match target.name {
-        TargetName::Plan => "pass --migrate-to to `rekey` instead, which writes no plan",
-        _ => "remove `enforced` first",
-    };
-    let name = &target.name;
-    let message = message!("the {name} target is enforced, so it cannot be unencrypted");
-    Err(failure(message.help(help)))
-}
-
-/// The names in a state's or plan's metadata under which keyhost may have written this unit's data.
-/// Each method has its own, and another configuration, such as a parent's, may have written it.
-fn known_keys(agent: &Agent, unit: &Unit) -> BTreeSet<String> {
-    // `main` is always included, because `keyhost init` gives its method that name.
-    let mut keys = BTreeSet::from([COMMON_KEY.to_owned(), names::metadata_key("main")]);
-    let others = agent.resolver.predecessors(&agent.resolver.lookup, unit);
-    for loaded in others.iter().chain([&unit.loaded]) {
-        keys.extend(loaded.config.methods().map(names::metadata_key));
-    }
-    keys
 }
 
 /// A `TF_ENCRYPTION` that `tofu` rejects. Use it when [`Encryption::render`] fails but the command

@@ -29,14 +29,14 @@ use crate::opentofu::state_resolution::survey::Survey;
 pub(super) const REMOTE_DEFAULT: TargetName = TargetName::Remote(String::new());
 
 /// Each target takes about 700 bytes, and Linux limits an environment variable to 128 KiB. Any
-/// further data sources use [`REMOTE_DEFAULT`].
+/// further data sources use [`REMOTE_DEFAULT`], so the agent does not learn their names.
 const MAXIMUM_OTHER_SOURCES: usize = 100;
 
 pub(super) struct Target {
     pub(super) name: TargetName,
     pub(super) enforced: bool,
     /// The primary method and its fallbacks. Never empty: without a configured method, [`decide`]
-    /// returns `unencrypted`.
+    /// returns `unencrypted`, and only fallbacks can be dropped as unknown or as a relative's.
     pub(super) methods: Vec<TofuMethod>,
 }
 
@@ -134,8 +134,9 @@ pub(super) fn targets(
     Ok(targets)
 }
 
-/// Adds an unencrypted `state` target for a configuration that encrypts only plans. Without one,
-/// nothing could refuse a write, and backends such as `gcs` create a missing state even for a read.
+/// Adds an unencrypted `state` target for a configuration that encrypts only plans. With read-only
+/// access, a target gets a first method that refuses to encrypt. Without the target, nothing could
+/// refuse a write, and backends such as `gcs` create a missing state even for a read.
 pub(super) fn ensure_state_target(targets: &mut Vec<Target>) {
     if targets
         .iter()
@@ -163,14 +164,14 @@ fn needs_remote_default(providers: &KeyProviders<'_>, survey: &Survey) -> bool {
 
     if is_team {
         // The default is there to refuse unencrypted states, also in modules that the survey
-        // missed. Each `encryption` block that keyhost generates for a team key has a default with
-        // the state's keys, but other modules still need one. So only a default with other keys is
-        // kept.
+        // missed. It replaces any default of a module's own. That is harmless if the module's has
+        // the state's keys, like the generated one. But if any surveyed module's default has other
+        // keys, none is generated, for any module.
         (survey.reads_remote_state || survey.is_incomplete) && !survey.has_other_remote_default
     } else {
         // `tofu` warns about the `unencrypted` method, so the default is added only where a module
         // uses it. It would also replace any default of the module's own.
-        survey.reads_remote_state && !survey.has_remote_default && !survey.has_other_remote_default
+        survey.reads_remote_state && !survey.has_remote_default
     }
 }
 
@@ -198,6 +199,7 @@ fn convert(NamedMethod { address, method }: &NamedMethod) -> Result<Option<TofuM
 
 /// The data sources that only other configurations name. `tofu` tells the agent which data source
 /// it is reading only if that has a target of its own, so a wrapper needs one for each of them.
+/// Those targets copy the default's methods, so there are none without a default.
 pub(super) fn other_sources(
     agent: &Agent,
     invocation: &Invocation,
@@ -237,6 +239,9 @@ pub(super) fn other_sources(
 
 /// Describes the unencrypted data that `tofu` accepts with these targets. The agent refuses a
 /// module whose own configuration forbids that data, or warns about it.
+///
+/// `writes_plaintext_states` says what the configuration does. The `state` target cannot tell that,
+/// because it includes the migration and does not know the access.
 pub(super) fn plaintext(
     migration: &Migration,
     writes_plaintext_states: bool,
@@ -266,7 +271,8 @@ pub(super) fn plaintext(
         Some(_) => RemoteDefault::Encrypted,
         // Under a wrapper, the agent must check whether each module has a default of its own.
         None if invocation.mode == Mode::Wrapper => RemoteDefault::Absent,
-        // `Encrypted` also stands for a command that reads no remote state.
+        // `Encrypted` leaves the agent nothing to check. Without a wrapper, the targets come from
+        // the module's own configuration.
         None => RemoteDefault::Encrypted,
     };
     let new_plans = match plan {

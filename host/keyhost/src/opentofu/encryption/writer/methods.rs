@@ -1,0 +1,335 @@
+//! Lays out one target's methods, whose key providers call the *agent*, keyhost's key server.
+//!
+//! Each `external` provider or method starts keyhost with a [`Role`], such as `Write`. In outline,
+//! a `state` target with one fallback becomes:
+//!
+//! ```text
+//! method    aes_gcm   keys = [Write, Copy, ...][0]    encrypts with the primary method's key
+//! fallback  aes_gcm   keys = Read                     decrypts with the configured fallback's key
+//! fallback  external  keys = [Record, ...][0]         has the agent try every other allowed key
+//! ```
+//!
+//! `tofu` stores each key provider's metadata under a name, its *metadata key*, and gives a
+//! provider only what is stored under that name. A target can use each metadata key once. So `Copy`
+//! providers store the metadata under further names, and `Record` providers pass the agent whatever
+//! is stored under the remaining ones. `tofu` runs every provider in such a list, but uses the
+//! first one's key.
+//!
+//! `tofu` requires an encryption key from every provider, but only `Write` returns one that can be
+//! recovered. The others return random bytes. So **a target's first method must use `Write`, or
+//! refuse to encrypt**, unless it is not keyhost's. That holds even for a remote state, because
+//! most backends create a missing state when a data source opens it.
+//!
+//! That outline is for [`Access::ReadWrite`]. The other cases change it as follows:
+//!
+//! | Case | Change |
+//! |---|---|
+//! | [`Access::Rewrite`] | `Write` does not decrypt, and the agent replaces the `Read` fallbacks. |
+//! | [`Access::ReadOnly`] | The agent replaces all of keyhost's methods, and refuses to encrypt. |
+//! | A remote state | A method that refuses to encrypt comes first, and `Read` replaces `Write`. |
+//! | [`Migration::From`] | The other method is a further fallback, except for plans. |
+//! | [`Migration::To`] | The other method comes first, so all of keyhost's are fallbacks. |
+
+use std::collections::BTreeSet;
+use std::mem;
+
+use hcl::Expression;
+use keyhost_config::target::TargetName;
+use keyhost_secrets::message::message;
+
+use super::Writer;
+use crate::error::{Result, failure};
+use crate::keys::external_key_provider::names::{self, COMMON_KEY};
+use crate::keys::migration::{Migration, OtherMethod};
+use crate::opentofu::agent::protocol::{Decryption, Role};
+use crate::opentofu::encryption::Access;
+use crate::opentofu::encryption::blocks::{self, BUILT_IN, first_of};
+use crate::opentofu::encryption::targets::{AesGcm, Target, TofuMethod};
+
+/// The choices that shape one target.
+struct TargetLayout<'a> {
+    target: &'a Target,
+    /// The migration as it applies to this target.
+    migration: &'a Migration,
+    fallbacks: Fallbacks,
+    /// Whether a first method that is keyhost's gets a `Write` provider. This does not depend on
+    /// the command, because a backend may create an empty state even for a read.
+    can_encrypt: bool,
+}
+
+/// Who provides a target's fallbacks. `tofu` merges `TF_ENCRYPTION` over the module's own
+/// `encryption` block, so a generated fallback replaces the module's.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Fallbacks {
+    /// The configured ones, followed by the agent's method.
+    Generated,
+    /// keyhost generates none, so that the module's own stay in effect.
+    OfModule,
+}
+
+/// The metadata keys of one target.
+struct MetadataKeys {
+    /// Those that no provider has taken yet. Each that remains gets a `Record` provider.
+    free: BTreeSet<String>,
+    /// The free ones that should get a `Copy` provider.
+    copies: BTreeSet<String>,
+}
+
+impl MetadataKeys {
+    /// Reserves `key` for a configured method's own provider.
+    fn take(&mut self, key: &str) {
+        self.free.remove(key);
+        self.copies.remove(key);
+    }
+
+    /// Reserves and returns the keys for the `Copy` providers.
+    fn take_copies(&mut self) -> BTreeSet<String> {
+        let copies = mem::take(&mut self.copies);
+        self.free.retain(|key| !copies.contains(key));
+        copies
+    }
+}
+
+impl<'a> Writer<'a> {
+    pub(super) fn add_target(&mut self, target: &Target) -> Result<()> {
+        let layout = self.layout(target);
+        let mut keys = self.metadata_keys(&layout);
+        let mut methods = self.configured_methods(&layout, &mut keys)?;
+        if layout.fallbacks == Fallbacks::Generated {
+            self.add_agent_method(&target.name, &keys.free, &mut methods)?;
+        }
+
+        // The method that a migration adds may be `unencrypted`, which `enforced` would forbid.
+        // `check_enforced` has already refused a target that is known to accept unencrypted data.
+        let enforced = target.enforced && !layout.migration.adds_method();
+        self.blocks.target(&target.name, enforced, methods);
+        Ok(())
+    }
+
+    fn layout<'t>(&self, target: &'t Target) -> TargetLayout<'t>
+    where
+        'a: 't,
+    {
+        let access = self.encryption.access;
+        let migration = match target.name {
+            // A migration moves only states: the module's own, and the remote ones that it reads.
+            TargetName::Plan => &Migration::None,
+            _ => &self.encryption.migration,
+        };
+
+        let module_has_fallback = match target.name {
+            TargetName::State => self.survey.has_state_fallback,
+            TargetName::Plan => self.survey.has_plan_fallback,
+            // The survey of the modules records no fallbacks of remote states.
+            _ => false,
+        };
+        // A configured fallback, a migration, and read-only or rewriting access all need generated
+        // fallbacks. Otherwise the module keeps its own.
+        let needs_fallbacks = target.methods.len() != 1
+            || *migration != Migration::None
+            || access != Access::ReadWrite;
+        let fallbacks = if module_has_fallback && !needs_fallbacks {
+            Fallbacks::OfModule
+        } else {
+            Fallbacks::Generated
+        };
+
+        let can_encrypt = access != Access::ReadOnly
+            && !matches!(migration, Migration::To(_))
+            && !matches!(target.name, TargetName::Remote(_));
+        TargetLayout {
+            target,
+            migration,
+            fallbacks,
+            can_encrypt,
+        }
+    }
+
+    fn metadata_keys(&self, layout: &TargetLayout<'_>) -> MetadataKeys {
+        let name = &layout.target.name;
+        let migrates_with_module_method = layout.migration.uses_module_method();
+
+        // A method or fallback that the module declares may need `COMMON_KEY`, so if one is in use,
+        // the generated providers must leave that metadata key to it.
+        let mut free = self.known_keys.clone();
+        if migrates_with_module_method || layout.fallbacks == Fallbacks::OfModule {
+            free.remove(COMMON_KEY);
+        }
+
+        // A copy under `COMMON_KEY` keeps the data readable after a method is renamed. The other
+        // copies keep the state readable for the module's own `encryption` block.
+        let mut copies = BTreeSet::from([COMMON_KEY.to_owned()]);
+        if *name == TargetName::State && !migrates_with_module_method {
+            free.extend(self.survey.own_keys.iter().cloned());
+            copies.extend(self.survey.own_keys.iter().cloned());
+        }
+
+        // Each copy of the metadata makes `tofu` start a process, even during a read-only command,
+        // so copies are configured only for commands that might write.
+        let needs_copies = layout.can_encrypt && self.invocation.may_write(name);
+        copies.retain(|key| needs_copies && free.contains(key));
+        MetadataKeys { free, copies }
+    }
+
+    /// Declares the target's methods, and removes the metadata keys that they take from `keys`.
+    fn configured_methods(
+        &mut self,
+        layout: &TargetLayout<'_>,
+        keys: &mut MetadataKeys,
+    ) -> Result<Vec<Expression>> {
+        let mut methods = Vec::new();
+        for method in &layout.target.methods {
+            // `tofu` encrypts with the first method that it gets. That need not be the target's
+            // first entry, because `other_methods` can return none.
+            let is_first = methods.is_empty();
+            match method {
+                TofuMethod::Other(other) => {
+                    methods.extend(self.other_methods(layout.target, other)?);
+                }
+                TofuMethod::AesGcm(_) if self.is_left_to_agent(is_first) => {}
+                TofuMethod::AesGcm(method) if is_first && layout.can_encrypt => {
+                    methods.push(self.encrypting_method(layout, method, keys)?);
+                }
+                TofuMethod::AesGcm(method) => {
+                    // A `Read` provider's encryption key is random, so it must not come first.
+                    if is_first {
+                        methods.push(self.refusing_method()?);
+                    }
+                    methods.push(self.decrypting_method(layout, method, keys)?);
+                }
+            }
+        }
+        Ok(methods)
+    }
+
+    /// Whether one of keyhost's methods is omitted, so that the agent's method decrypts for it.
+    fn is_left_to_agent(&self, is_first: bool) -> bool {
+        match self.encryption.access {
+            Access::ReadWrite => false,
+            Access::Rewrite => !is_first,
+            Access::ReadOnly => true,
+        }
+    }
+
+    /// Declares an `aes_gcm` method with a `Write` provider and the `Copy` providers.
+    fn encrypting_method(
+        &mut self,
+        layout: &TargetLayout<'_>,
+        method: &AesGcm,
+        keys: &mut MetadataKeys,
+    ) -> Result<Expression> {
+        let target = &layout.target.name;
+        let key = names::metadata_key(&method.address);
+        keys.take(&key);
+        let copies = keys.take_copies();
+
+        let role = Role::Write {
+            aad: method.aad.clone(),
+            decryption: self.decryption(layout.fallbacks),
+            written_keys: self.keys_to_check(layout, &key, &copies),
+        };
+        let mut providers = vec![self.provider(target, role, &key)?];
+        for copy in &copies {
+            providers.push(self.provider(target, Role::Copy, copy)?);
+        }
+        let provider = if copies.is_empty() {
+            providers.remove(0)
+        } else {
+            first_of(providers)
+        };
+
+        // A module's own `state` block can name this method, as `method.aes_gcm.keyhost_main`, to
+        // give it a fallback. The other methods get generated names, so that a module does not
+        // refer to one that cannot encrypt.
+        let name = if *target == TargetName::State {
+            names::provider_name(&method.address)
+        } else {
+            self.blocks.unique_name()
+        };
+        self.blocks.aes_gcm(&name, provider, &method.aad)
+    }
+
+    /// Declares an `aes_gcm` method with a `Read` provider.
+    fn decrypting_method(
+        &mut self,
+        layout: &TargetLayout<'_>,
+        method: &AesGcm,
+        keys: &mut MetadataKeys,
+    ) -> Result<Expression> {
+        let key = names::metadata_key(&method.address);
+        keys.take(&key);
+
+        let role = Role::Read {
+            config: self.loaded.variant.identity.clone(),
+            provider: method.provider.to_string(),
+        };
+        let provider = self.provider(&layout.target.name, role, &key)?;
+        let name = self.blocks.unique_name();
+        self.blocks.aes_gcm(&name, provider, &method.aad)
+    }
+
+    /// Whether the `Write` provider also returns the key of existing data.
+    fn decryption(&self, fallbacks: Fallbacks) -> Decryption {
+        match (self.encryption.access, fallbacks) {
+            // `tofu` writes an unchanged state again only if a fallback has decrypted it. The agent
+            // still records the metadata that this provider gets, and its method decrypts with it.
+            (Access::Rewrite, _) => Decryption::Never,
+            // If the provider cannot, the agent's method tries the other keys.
+            (_, Fallbacks::Generated) => Decryption::Optional,
+            (_, Fallbacks::OfModule) => Decryption::Required,
+        }
+    }
+
+    /// The metadata keys that a written state will have, with the `Write` provider's `key` first.
+    /// The agent refuses the write if the module's own `encryption` block could not read it then.
+    /// Empty if no state is written, or if a migration means that the block need not read it.
+    fn keys_to_check(
+        &self,
+        layout: &TargetLayout<'_>,
+        key: &str,
+        copies: &BTreeSet<String>,
+    ) -> Vec<String> {
+        let name = &layout.target.name;
+        let writes_state = *name == TargetName::State && self.invocation.may_write(name);
+        if writes_state && layout.migration.keeps_own_block() {
+            [key.to_owned()]
+                .into_iter()
+                .chain(copies.iter().cloned())
+                .collect()
+        } else {
+            Vec::new()
+        }
+    }
+
+    /// The methods for `unencrypted`, or for the other side of a migration.
+    fn other_methods(&mut self, target: &Target, other: &OtherMethod) -> Result<Vec<Expression>> {
+        match other {
+            // A parent configuration's keys need no method, because the agent tries them.
+            OtherMethod::Parent => Ok(Vec::new()),
+            OtherMethod::Unencrypted => Ok(vec![self.blocks.unencrypted()?]),
+            OtherMethod::Module(address) => Ok(vec![blocks::reference(address)?]),
+            OtherMethod::OpenTofu => {
+                // Skip methods whose key provider OpenTofu lacks, such as `age`. A fallback may
+                // still use a provider that OpenTofu has.
+                let methods = target
+                    .ciphers()
+                    .filter(|method| BUILT_IN.contains(&method.provider.kind()));
+                let mut copies = Vec::new();
+                for method in methods {
+                    let keys = self.blocks.export(self.providers, &method.provider)?;
+                    let name = self.blocks.unique_name();
+                    copies.push(self.blocks.aes_gcm(&name, keys, &method.aad)?);
+                }
+
+                if copies.is_empty() && target.name == TargetName::State {
+                    return Err(failure(message!(
+                        "the state uses none of OpenTofu's key providers: {}",
+                        BUILT_IN.join(", "),
+                        help = "instead of `opentofu`, name a method in the module's own `encryption` block, as `method.TYPE.NAME`"
+                    )));
+                }
+                Ok(copies)
+            }
+        }
+    }
+}
