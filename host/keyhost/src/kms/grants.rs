@@ -45,7 +45,8 @@ impl BlockGrants {
         own.retain(|grant| may_belong_to(grant, address.name()));
 
         // A grant without a block name may be another block's if it matches that block's requests,
-        // or if those are unknown. If two blocks send the same requests, it is neither's own.
+        // or if those are unknown. If two blocks send the same requests, it is neither's own, but
+        // it still approves those requests through `all`.
         for other in block::addresses(config, address.kind()).filter(|other| *other != address) {
             if own.iter().all(|grant| grant.block.is_some()) {
                 break;
@@ -90,7 +91,8 @@ impl BlockGrants {
     ///
     /// If the key's name is variable, as with `terraform.workspace`, a grant for another key is
     /// assumed to be another workspace's. It is left out, or else one workspace's key could forge
-    /// another's state.
+    /// another's state. Only a name in the request's body is compared here, because the grants'
+    /// wrap fields are what stored metadata may repeat.
     pub(super) fn earlier(&self, protocol: &Protocol) -> impl Iterator<Item = &Service> {
         let keys = keys_in_body(&protocol.service);
         let is_variable = self.attributes.has_variable_key(protocol);
@@ -124,7 +126,8 @@ pub(super) fn is_granted(grants: &[Service], required: &Service) -> bool {
 }
 
 /// The grants that may approve requests of the block that `required` names: those that are bound to
-/// its current attributes or, if there are none, the unbound ones.
+/// its current attributes or, if there are none, the unbound ones. So once a block is bound, an
+/// upgrade cannot move it to the requests of an unbound grant, which may be another block's.
 fn eligible<'a>(grants: &'a [Service], required: &Service) -> Vec<&'a Service> {
     let name = required.block.as_deref().unwrap_or_default();
     let for_block = grants
@@ -156,30 +159,33 @@ pub(super) fn is_unbound(grant: &Service) -> bool {
 /// this one's requests. If it has wrap fields, it stays as `unwrap_only`, since stored metadata may
 /// still have its values.
 pub(super) fn bind(grants: &[Service], used: &[Service]) -> (Vec<Service>, Vec<Service>) {
-    let mut bound = Vec::new();
+    let mut updated = Vec::new();
     let mut withdrawn = Vec::new();
     for grant in grants {
-        let users: Vec<_> = used
+        if !is_unbound(grant) {
+            updated.push(grant.clone());
+            continue;
+        }
+
+        let replacements: Vec<_> = used
             .iter()
             .filter(|user| same_requests(grant, user) && eligible(grants, user).contains(&grant))
             .cloned()
             .collect();
+        if !replacements.is_empty() {
+            updated.extend(replacements);
+            continue;
+        }
 
-        if !is_unbound(grant) {
-            bound.push(grant.clone());
-        } else if users.is_empty() {
-            withdrawn.push(grant.clone());
-            if !grant.wrap_fields.is_empty() {
-                let mut kept = grant.clone();
-                kept.unwrap_only = true;
-                bound.push(kept);
-            }
-        } else {
-            bound.extend(users);
+        withdrawn.push(grant.clone());
+        if !grant.wrap_fields.is_empty() {
+            let mut kept = grant.clone();
+            kept.unwrap_only = true;
+            updated.push(kept);
         }
     }
 
-    (bound, withdrawn)
+    (updated, withdrawn)
 }
 
 /// The new value of the `kms` attribute of a `grants` block, or `None` if the grants are

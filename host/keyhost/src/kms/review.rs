@@ -85,6 +85,7 @@ impl Review {
                 .map_err(|error| block_error(address, error))?;
             let protocol = block::configure(config, address, &component)?;
             check_login(config, address, &component)?;
+            // A bundled component needs no grant if keyhost knows its field for the data key.
             if component.needs_grant(&protocol) {
                 blocks.push(BlockToReview {
                     address,
@@ -110,8 +111,8 @@ impl Review {
             .iter()
             .map(|block| BlockAttributes::of(config, block.address).grant(&block.protocol))
             .collect();
-        let is_upgrade = configured.sha256 != Some(component.contents().digest);
-        let update = GrantUpdate::new(current, &required, is_upgrade);
+        let is_new_release = configured.sha256 != Some(component.contents().digest);
+        let update = GrantUpdate::new(current, &required, is_new_release);
 
         for (mut block, grant) in blocks.into_iter().zip(&required) {
             let address = block.address;
@@ -143,17 +144,18 @@ impl Review {
 struct GrantUpdate {
     /// The grants to write.
     all: Vec<Service>,
-    /// The current grants that let the summary call a block "already granted".
+    /// The current grants that let the summary call a block "already granted". Such a block needs
+    /// no confirmation, even if `all` replaces its unbound grant with a bound one.
     previously_approved: Vec<Service>,
     /// The unbound grants that an upgrade withdraws.
     withdrawn: Vec<Service>,
 }
 
 impl GrantUpdate {
-    /// `required` has the bound grant that each block needs. `is_upgrade` says that the component's
-    /// digest differs from its pin.
-    fn new(current: Vec<Service>, required: &[Service], is_upgrade: bool) -> Self {
-        let (mut all, withdrawn) = if is_upgrade {
+    /// `required` has the bound grant that each block needs. `is_new_release` says that the component
+    /// has no pin, or another digest than its pin, so the grants may have been for another release.
+    fn new(current: Vec<Service>, required: &[Service], is_new_release: bool) -> Self {
+        let (mut all, withdrawn) = if is_new_release {
             grants::bind(&current, required)
         } else {
             (current.clone(), Vec::new())
@@ -161,7 +163,8 @@ impl GrantUpdate {
         for grant in required {
             if !grants::is_granted(&all, grant) {
                 // The new grant supersedes an `unwrap_only` copy that an upgrade left of the same
-                // requests. One that names a block counts as the operator's own, and stays.
+                // requests. One that names a block stays, because that is how the operator
+                // approves an earlier value by hand.
                 all.retain(|old| {
                     let was_withdrawn = old.unwrap_only && old.block.is_none();
                     !(was_withdrawn && grants::same_requests(old, grant))
@@ -175,7 +178,7 @@ impl GrantUpdate {
         // other grant and no other block.
         let is_unambiguous = current.len() == 1 && required.len() == 1;
         let mut previously_approved = current;
-        if is_upgrade && !is_unambiguous {
+        if is_new_release && !is_unambiguous {
             previously_approved.retain(|grant| !grants::is_unbound(grant));
         }
 

@@ -34,7 +34,8 @@ pub struct Upgrade {
     pub grant: Option<Value>,
     /// Whether the new release rejects some block that the old one accepts.
     pub needs_edit: bool,
-    /// Whether some block will send nothing until the operator runs `keyhost pin`.
+    /// Whether some block will send nothing until the operator runs `keyhost pin`. A block that the
+    /// new release rejects does not count, because its requests are unknown.
     pub needs_pin: bool,
     /// Field values that stored metadata may hold from earlier grants, and that the new release
     /// would no longer send. Data with these values would become unreadable.
@@ -99,8 +100,10 @@ impl Upgrade {
             upgrade.compare(address, before.as_ref(), &after);
         }
 
-        // Older grants may record a `login` that keyhost hides from the component. They are
-        // compared with `used`, so they lose it as the old release requires, if that is available.
+        // An older grant may record the block's `login` attribute, which can hold a password.
+        // keyhost withholds it from some components. Then `used` lacks it, and the
+        // grants must lose it before they are compared. `used` comes from the old release, so that
+        // one decides. Without it, `used` is empty, and every unbound grant is withdrawn.
         let without_login = old.unwrap_or(new).without_withheld(current);
         let (all, withdrawn) = grants::bind(&without_login, &used);
         upgrade.summary += &summary::withdrawn(&withdrawn);

@@ -36,6 +36,8 @@ pub(crate) struct ApprovedValues {
 impl ApprovedValues {
     /// Approves the values of the current wrap request.
     pub(crate) fn new(service: &Service, interface: &dyn Interface) -> Self {
+        // A version may be a string or an integer, so this reads both kinds of field. If the
+        // interface says that the request's version is exact, it is approved like any other value.
         let versions = service
             .wrap_values()
             .into_iter()
@@ -51,7 +53,7 @@ impl ApprovedValues {
         values
     }
 
-    /// Also approves the wrap fields of `service`, such as an earlier grant.
+    /// Also approves the string wrap fields of `service`, such as an earlier grant.
     pub(crate) fn add(&mut self, service: &Service) {
         for field in &service.wrap_fields {
             let (name, _) = field;
@@ -65,9 +67,9 @@ impl ApprovedValues {
     /// has it. If there are none, stored metadata may set any value.
     pub(crate) fn of(&self, name: &str) -> Vec<&str> {
         let same_name = self.values_where(|other| normalize(other) == normalize(name));
-        // The wrap request may have the key under another name, as `key_id` for a stored `kid`. The
-        // two tests differ in the name `key`, which only in stored metadata may hold the
-        // ciphertext.
+        // The wrap request may have the key under another name, as `key_id` or `key` for a stored
+        // `kid`. That does not apply to a stored field named `key`, which may hold the ciphertext:
+        // `selects_key` accepts that name, and `names_key` does not.
         if same_name.is_empty() && names_key(name) {
             return self.values_where(selects_key);
         }
@@ -89,8 +91,8 @@ impl ApprovedValues {
 
     /// Refuses unapproved values in the stored `fields`, and names a key where possible.
     ///
-    /// If the component left the key's field out, this appends it with the current key. The result
-    /// then has that field once for each earlier key, for the caller to try in turn.
+    /// If the component left the key's field out, this appends it to `fields` with the current key.
+    /// The return value is then that field with each earlier key, for the caller to try instead.
     pub(crate) fn enforce(
         &self,
         service: &Service,
@@ -107,8 +109,8 @@ impl ApprovedValues {
             }
 
             let approved = self.of(name);
-            // A field may name the operation, so `decrypt` matches an approved `encrypt`. As
-            // the names of keys, those are two keys.
+            // A field may name the operation, so `decrypt` matches an approved `encrypt`. That
+            // does not hold for a key's name, where the two words name two keys.
             let is_match = |other: &&str| {
                 other == value || (!selects_key(name) && opposite(other).as_ref() == Some(value))
             };
@@ -164,6 +166,7 @@ pub(crate) fn check_key_is_named(
 ) -> Result<(), Error> {
     let approved = ApprovedValues::new(service, &First);
     approved.enforce(service, &mut fields)?;
+    // The service also sees a key that only the JWE header names.
     fields.extend(jwe_header(&fields)?);
 
     let keys = keys_in_body(service);
