@@ -152,8 +152,9 @@ struct GrantUpdate {
 }
 
 impl GrantUpdate {
-    /// `required` has the bound grant that each block needs. `is_new_release` says that the component
-    /// has no pin, or another digest than its pin, so the grants may have been for another release.
+    /// `required` has the bound grant that each block needs. `is_new_release` says that the
+    /// component has no pin, or another digest than its pin, so the grants may have been for
+    /// another release.
     fn new(current: Vec<Service>, required: &[Service], is_new_release: bool) -> Self {
         let (mut all, withdrawn) = if is_new_release {
             grants::bind(&current, required)

@@ -72,15 +72,16 @@ pub struct Agent {
     pub(crate) options: Options,
     pub(crate) resolver: Resolver,
     root: Arc<Session>,
-    /// The newest session of each variant.
+    /// The most recently created session of each variant.
     sessions: Mutex<BTreeMap<Variant, Arc<Session>>>,
     /// The path of the socket. It is set when a server starts.
     pub(crate) socket: OnceLock<PathBuf>,
-    /// The command with which `tofu` calls this agent.
+    /// The command with which `tofu` calls this agent. Generating `TF_ENCRYPTION` sets it.
     pub(crate) callback_program: OnceLock<Vec<String>>,
     /// The identity of the configuration of the module or directories that the user's command
     /// names. The variables given to the command are meant for it. [`Self::unlock_unit`] sets it,
-    /// and so does `Inventory::scan`.
+    /// and so does `Inventory::scan`. Set it before that configuration's first new key is
+    /// requested, because [`Self::check_given_secrets`] caches its verdict.
     pub(crate) named: Mutex<Option<PathBuf>>,
     pub(crate) journal: Journal,
     pub(crate) watches: Watches,
@@ -237,7 +238,7 @@ impl Agent {
 
     /// Shows a warning about the choice of a key once, and keeps it for the end of the command.
     pub(crate) fn warn_about_key(&self, warning: &Message) {
-        // A plan asks for no approval, so its warnings are shown only at the end.
+        // `keyhost exec` defers them for `plan`, which asks for no approval, to the command's end.
         if !self.options.defers_key_warnings {
             self.warn(warning);
         }
@@ -385,8 +386,8 @@ impl Agent {
         })
     }
 
-    /// Whether the user started the command in or below this configuration's directory, or the
-    /// command names a module that uses this configuration.
+    /// Whether the command names a module that uses this configuration, or keyhost was started with
+    /// this configuration, in or below its directory.
     fn is_selected_by_user(&self, session: &Session) -> bool {
         let identity = session.identity();
         if lock(&self.named).as_deref() == Some(identity) {
@@ -423,6 +424,7 @@ impl Agent {
         address: &Address,
         stored: &StoredMetadata,
     ) -> Result<DecryptionKey> {
+        // Any request uses up the saved error, whether or not it returns that error.
         let deferred = lock(&session.deferred).remove(address);
         let providers = session.providers();
         if *target == TargetName::Plan {
@@ -435,9 +437,10 @@ impl Agent {
             return Err(error);
         }
 
-        // A server hands the key to another process. `shared_decryption_key` refuses a key from
-        // which that process could cheaply guess the passphrase. It is also the only one of the two
-        // that falls back from a recovery identity to the key provider.
+        // `shared_decryption_key` is needed for either of two reasons:
+        // - A server hands the key to another process. So it must refuse a provider's key from
+        //   which that process could cheaply guess the passphrase.
+        // - If a recovery identity fails, it tries the key provider, and `decryption_key` does not.
         let is_serving = self.socket.get().is_some();
         if is_serving || providers.has_recovery_identity() {
             providers.shared_decryption_key(address, stored)

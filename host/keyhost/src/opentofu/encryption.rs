@@ -241,8 +241,8 @@ impl Encryption {
 
         let session = agent.session(&unit.loaded);
         let mut targets = targets(session.providers(), survey, &self.migration)?;
-        // A scratch module opens the real backend. Its `state` target is what refuses a write, so it
-        // needs one even if the configuration encrypts only plans.
+        // A scratch module opens the real backend. Its `state` target is what refuses a write, so
+        // it needs one even if the configuration encrypts only plans.
         if self.scope == Scope::State && self.access == Access::ReadOnly {
             ensure_state_target(&mut targets);
         }

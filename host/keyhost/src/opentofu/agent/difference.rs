@@ -14,9 +14,9 @@
 //! - `Default` and `ModuleDefault`: the default in `keyhost.hcl`, or in the module.
 //! - `Unknown`: a source that keyhost cannot read, such as a pipe. It counts as another value.
 //!
-//! [`Comparison::differences`] compares the variables here, and the [`settings`] that providers take
-//! from the environment. It leaves out `Given` values, which the user has chosen on purpose, and
-//! what `exec` itself changed by hiding a variable or with `--env`. [`shared_variable`] has the
+//! [`Comparison::differences`] compares the variables here, and the [`settings`] that providers
+//! take from the environment. It leaves out `Given` values, which the user has chosen on purpose,
+//! and what `exec` itself changed by hiding a variable or with `--env`. [`shared_variable`] has the
 //! weaker findings, about `Given` values and about values of `tofu` that keyhost cannot see.
 
 mod settings;

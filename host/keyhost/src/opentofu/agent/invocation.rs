@@ -4,8 +4,13 @@
 //! only decrypts, and `tofu apply` also encrypts. That is the command's [`Mode`]. If in doubt, the
 //! mode allows more: an unknown subcommand may write, and an unknown program may start `tofu`.
 //!
-//! The other predicates are narrower, and each serves one check or optimization. A *unit* is one
-//! state with its configuration.
+//! A check that must cover every possible write therefore uses the mode. The other notions of
+//! writing are narrower:
+//!
+//! - [`Invocation::stores_data`] is for a check that should spare commands such as `init`.
+//! - [`Invocation::may_write`] and `changes_state` are guesses, which save work.
+//!
+//! A *unit* is one state with its configuration.
 
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt;
@@ -80,6 +85,7 @@ impl Invocation {
         let mode = match (program, first) {
             (Some("terraform"), _) => Mode::Terraform,
             _ if has_tofu_program => tofu_mode(&line),
+            // These format files, check them or print help. Any other is assumed to start `tofu`.
             (Some("terragrunt"), Some("hcl" | "hclfmt" | "fmt" | "--version" | "--help")) => {
                 Mode::Stateless
             }
@@ -122,6 +128,7 @@ impl Invocation {
             return None;
         }
 
+        // `arguments` leaves out those in `TF_CLI_ARGS`, which `new` adds again.
         let mut command = vec![OsString::from("tofu")];
         command.extend(line.arguments().iter().map(OsString::from));
         Some(Self::new(&command))
@@ -210,7 +217,8 @@ impl Invocation {
         Ok(agent.session(&self.unit(agent)?.loaded))
     }
 
-    /// The agent's check of hidden `TF_VAR_…` values, for a `tofu` that will request no new key.
+    /// Fails if `tofu` would use a variable's default because `exec` hides its secret `TF_VAR_…`.
+    /// The agent checks that when `tofu` requests a new key, so call this if it will request none.
     #[doc(hidden)]
     pub fn check_hidden(&self, agent: &Agent) -> Result<()> {
         // `tofu` inherits none of the hidden values, and no other variable matters to the check.
@@ -246,14 +254,15 @@ impl Invocation {
     pub fn unlock(&self, agent: &Agent) -> Result<()> {
         let unit = self.unit(agent)?;
         agent.unlock_unit(&unit).inspect_err(|_| {
+            // The user may lack the key of the current workspace, and want to work in another one.
             if self.is_tofu() && !self.only_manages_workspaces(agent) {
                 agent.suggest_workspace(&unit, &self.command);
             }
         })
     }
 
-    /// Whether the command is a `tofu workspace` that accesses no state. `tofu` still requests the
-    /// current workspace's key for it.
+    /// Whether the command is a `tofu workspace` that accesses no state: a listing, or one that
+    /// names another workspace than its unit's. `tofu` still requests the current workspace's key.
     #[doc(hidden)]
     pub fn only_manages_workspaces(&self, agent: &Agent) -> bool {
         if !self.is_tofu() {

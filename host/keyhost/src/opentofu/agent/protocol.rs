@@ -10,7 +10,8 @@
 //! A client may be another release of keyhost than the agent, so the serialized names must stay,
 //! and a new field of a request needs `serde(default)`. An earlier client must not get a response
 //! that it does not know, so only [`Operation::Tofu`], whose sender is the agent's own program,
-//! gets [`Response::Outdated`].
+//! gets [`Response::Outdated`]. For another new response, the client says that it knows it, as with
+//! [`AgentRequest::reads_messages`].
 
 use std::collections::BTreeMap;
 use std::env;
@@ -79,14 +80,15 @@ pub(crate) struct AgentRequest {
 pub(crate) enum Operation {
     /// Checks whether the agent serves this caller.
     Presence,
-    /// The key for everything that `tofu` writes. The path is ignored, and only clients of protocol
-    /// version 0 set it.
+    /// The key for everything that `tofu` writes, as `keyhost external` requests it. The
+    /// path is ignored, and only clients of protocol version 0 set it.
     SharedKey(String, PathBuf),
     /// A new key for a single file.
     NewKey(String),
     /// The key of existing data.
     StoredKey(String, StoredMetadata),
-    /// The key of existing data, if it is strong enough to protect new data too.
+    /// The key of existing data, if it is strong enough to protect new data too, as the key of
+    /// keyhost's credential store does.
     LastingKey(String, StoredMetadata),
     /// The reasons why configured recipients get no copy of new keys, one per line.
     SkippedRecipients(String),
@@ -152,10 +154,16 @@ pub(crate) enum Keys {
     Recovery,
 }
 
-/// The unencrypted data that `TF_ENCRYPTION` allows. A unit's own configuration may be stricter.
+/// The unencrypted data that `TF_ENCRYPTION` allows.
+///
+/// A wrapper such as Terragrunt passes one `TF_ENCRYPTION` to modules whose own configurations may
+/// be stricter. The agent refuses such a module if `tofu` would write its data unencrypted. If
+/// `tofu` would only read such data, it warns, or refuses under a team key or `enforced`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Plaintext {
+    /// Whether `tofu` reads unencrypted states.
     pub(crate) states: bool,
+    /// Whether `tofu` reads unencrypted plans.
     pub(crate) plans: bool,
     #[serde(default)]
     pub(crate) remote_states: RemoteDefault,
@@ -163,8 +171,8 @@ pub(crate) struct Plaintext {
     /// Empty unless [`Role::lists_sources`].
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) sources: BTreeMap<String, bool>,
-    /// Whether the user requested a migration that adds a method to a target in
-    /// `TF_ENCRYPTION`.
+    /// Whether the user requested a migration that adds a method to a target. That excuses reading
+    /// unencrypted data, unless the module's target is `enforced`.
     pub(crate) is_migration: bool,
     /// Whether `tofu` writes states unencrypted, rather than only reading such states.
     #[serde(default)]
@@ -205,6 +213,7 @@ enum SerializedTarget {
     State,
     Plan,
     Remote(String),
+    /// keyhost's own store, which `tofu` does not know.
     Storage,
 }
 
@@ -217,12 +226,14 @@ enum SerializedTarget {
 /// starts with `Encrypt` instead.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Role {
-    /// The key provider of the method that encrypts. `aad` is that method's associated data.
+    /// The key provider of the method that encrypts.
     Write {
+        /// That method's associated data. The agent refuses a module whose own method has another.
         aad: Vec<u8>,
         decryption: Decryption,
         /// The metadata keys that a written state will have: first this provider's, then those of
         /// the [`Role::Copy`] providers. Empty if the command writes no state, or migrates it.
+        /// The agent checks that the module's own `encryption` block could read such a state.
         #[serde(default)]
         written_keys: Vec<String>,
     },
@@ -254,7 +265,7 @@ pub(crate) enum Role {
 
 impl Role {
     /// Whether the call has [`Plaintext::sources`]. One call at the start of `tofu` is enough, and
-    /// keeps `TF_ENCRYPTION` small.
+    /// keeps `TF_ENCRYPTION` small. Without such a call, no data source is checked by name.
     pub(crate) fn lists_sources(&self, target: &TargetName) -> bool {
         matches!((self, target), (Self::Write { .. }, TargetName::State))
     }
@@ -263,7 +274,8 @@ impl Role {
 /// Whether a key provider returns the key of stored data.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) enum Decryption {
-    /// The provider returns the key, and fails if it cannot.
+    /// The provider returns the key, and fails if it cannot. This is for a target that keeps the
+    /// module's own fallbacks, and so lacks [`Role::Decrypt`].
     Required,
     /// The provider returns the key if it can. Otherwise a fallback decrypts the data.
     Optional,
@@ -394,8 +406,9 @@ pub(crate) struct Expected {
     pub(crate) workspace: String,
     /// If this is false, the command accesses no state, and any workspace will do.
     pub(crate) has_state: bool,
-    /// Whether the command can read a state, but must not install the providers that it names.
-    /// keyhost gives such an `init` one empty `-plugin-dir`, and `tofu` also searches any others.
+    /// Whether the command can read a state, but must not install the resource providers that it
+    /// names, which keyhost does not need. keyhost gives such an `init` one empty `-plugin-dir`,
+    /// and `tofu` also searches any others.
     pub(crate) forbids_providers: bool,
 }
 
@@ -478,7 +491,7 @@ impl FromStr for Callback {
 
 impl Callback {
     /// Parses the `--keyhost-call` option in a program's arguments. Returns `None` if it is
-    /// absent.
+    /// absent, or has no value after it.
     ///
     /// # Errors
     /// If the option is present but its value is invalid.

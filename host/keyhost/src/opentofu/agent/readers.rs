@@ -90,8 +90,8 @@ pub(crate) fn warn_about_readers(
         help = "{help}"
     );
 
-    // There is advice only if the command may have selected the wrong key. Such a warning is
-    // repeated after `tofu`'s output.
+    // There is advice only if the command may have selected the wrong key: it passes over a nearer
+    // file, or a variable selects the key. Such a warning is repeated after `tofu`'s output.
     if advice.is_some() {
         agent.warn_about_key(&warning);
     } else {
@@ -99,8 +99,8 @@ pub(crate) fn warn_about_readers(
     }
 }
 
-/// Refuses a change of readers that `refuse_reader_changes` or a team key forbids. `stored` is
-/// the state's metadata, which `tofu` may have read from any metadata key.
+/// Refuses a change of readers that `refuse_reader_changes` or a team key forbids. Call it for
+/// every key provider that `tofu` sends `stored` metadata, because any may have the state's.
 pub(crate) fn check_readers(
     agent: &Agent,
     unit: &Unit,
@@ -168,10 +168,10 @@ impl KeyProviders<'_> {
             return Ok(());
         }
 
-        // A committed block that an earlier release printed does not say whether a request is for
-        // the plan or the state. Only a state may have an earlier generation. If the plan file has
-        // the same generation as the new key, or neither has one, an earlier one must be the
-        // state's.
+        // This process was started by the module's own `encryption` block. If an earlier release
+        // generated that block, it does not say whether `stored` is the plan's or the state's. The
+        // only difference is that a state may have an earlier generation. So the plan file is read:
+        // if its generation is current, that leniency cannot let the plan through.
         let target = match saved_plan("".as_ref(), &command()) {
             Some(plan) if Readers::of_envelope(&plan).generation == Readers::of(new).generation => {
                 TargetName::State
@@ -243,6 +243,8 @@ fn blocks_with_setting(providers: &KeyProviders<'_>, address: &Address) -> Vec<A
 /// `tofu apply` writes to the location where the plan was made, but keyhost chooses the `new` key
 /// for the one that is initialized now. So the plan and its state must both have that key's
 /// readers. `stored` is the metadata of `target`, or `None` if the request has none to compare.
+///
+/// Call it only if the key can depend on the location, because it requires a `plan` block.
 pub(crate) fn check_saved_plan(
     providers: &KeyProviders<'_>,
     target: &TargetName,
@@ -272,7 +274,8 @@ pub(crate) fn check_saved_plan(
 /// Counts a `state` with an earlier generation of the plan's team key as having the current one.
 ///
 /// A state keeps its generation until it is next written. That is no sign of another location,
-/// because the plan must have the current generation, which identifies the key file.
+/// because the plan must have the current generation, which identifies the key file. The members
+/// need no change, because `differs_from` compares generations instead of members.
 fn accept_earlier_generation(
     providers: &KeyProviders<'_>,
     state: &mut Readers,

@@ -6,8 +6,10 @@
 //!
 //! Anyone who has a relative's key could forge the state. [`decide`] therefore *excludes* relatives
 //! for a module with a team key or `enforced = true`, unless the user passes `--migrate-from
-//! parent`. This file describes the relatives to `decide`, and maps its result back to their
-//! sessions.
+//! parent`. It is more lenient for a Terragrunt *dependency* whose own configuration is unknown,
+//! because a relative may be that configuration.
+//!
+//! This file describes the relatives to `decide`, and maps its result back to their sessions.
 
 use std::sync::Arc;
 
@@ -51,8 +53,9 @@ pub(crate) fn relatives_among(
         .iter()
         .map(|other| Relative {
             providers: other.providers(),
-            // The workspace does not count. A dependency with a team key admits other teams' keys,
-            // but never its own file again, whose earlier load may accept a retired generation.
+            // A dependency with a team key admits other teams' keys, but not another load of its
+            // own file with the same `var_files`, which may accept a retired generation. The
+            // workspace does not count.
             is_own: other.identity() == own.identity
                 && other.loaded().variant.variables == own.variables,
         })
@@ -63,7 +66,8 @@ pub(crate) fn relatives_among(
         is_dependency: unit.site.origin == Origin::Dependency,
         may_be_elsewhere,
         // Under a wrapper, `tofu` may encrypt a target that this configuration has no block for.
-        // That target then uses the keys of the `state` block, if there is one.
+        // That target then uses the keys of the `state` block, if there is one. A target that has a
+        // block is not affected.
         needs_key: session.config().has_target(&TargetName::State),
     };
     let Ok(decision) = decide(session.providers(), target, &circumstances, migration) else {
@@ -110,8 +114,9 @@ fn may_have_other_keys(agent: &Agent, relative: &Session, unit: &Unit) -> bool {
         return true;
     }
 
-    // The starting configuration's variant records no workspace, so the one that is selected in its
-    // directory stands in for the one that it was loaded for.
+    // The relative is the unit's own file. Its variant need not record a workspace, as that of the
+    // starting configuration does not, so the one that is selected in its directory stands in. A
+    // wrong guess affects only the suggestion of `--migrate-from parent`.
     let config = relative.config();
     config.depends_on_workspace()
         && agent.environment().workspace(config.directory()) != unit.workspace

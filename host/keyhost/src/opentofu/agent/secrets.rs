@@ -1,8 +1,9 @@
 //! Hides the agent's inputs from the processes that it serves.
 //!
 //! `tofu`, its providers and its provisioners would otherwise inherit keyhost's passphrases. So
-//! `exec` removes every `KEYHOST_VAR_…`, and the `TF_VAR_…` of each sensitive variable. A process
-//! that lacks a value could then silently use a default, which is prevented in two ways:
+//! `exec` removes every `KEYHOST_VAR_…`, the `TF_VAR_…` of each sensitive variable, the age
+//! identity and an inherited `TF_ENCRYPTION`. A process that lacks a variable's value could then
+//! silently use a default, which is prevented in two ways:
 //!
 //! - [`check_hidden`] stops a `tofu` whose module uses a variable of the same name.
 //! - [`enclosing`] tells inner keyhost processes which values they lack.
@@ -86,21 +87,24 @@ pub(crate) fn check_hidden(
     let options = command.assignments();
     let takes_default = |name: &str| {
         let variable = format!("TF_VAR_{name}");
-        // Any configuration that declares the variable can work out where `tofu` gets it from.
-        let tofu_origin = || {
-            loaded.iter().find_map(|one| {
-                one.config
-                    .tofu_origin(name, Some(module), theirs.value(&variable), &options)
-            })
-        };
+        if agent.environment().get(&variable).is_none() {
+            return false;
+        }
         // If the module has no value at all, `tofu` itself prompts or fails.
-        agent.environment().get(&variable).is_some()
-            && declares(module, name)
-            && !lacks_value(module, name)
-            && matches!(
-                tofu_origin(),
-                Some((Origin::Default | Origin::ModuleDefault(_), _))
-            )
+        if !declares(module, name) || lacks_value(module, name) {
+            return false;
+        }
+
+        // Any configuration that declares the variable can work out where `tofu` gets it from. The
+        // origin is `ModuleDefault` for the module's default, and `Default` if no source was found.
+        let origin = loaded.iter().find_map(|one| {
+            one.config
+                .tofu_origin(name, Some(module), theirs.value(&variable), &options)
+        });
+        matches!(
+            origin,
+            Some((Origin::Default | Origin::ModuleDefault(_), _))
+        )
     };
 
     let is_unread = command.why_inexact().is_some() && command.arguments().is_empty();
@@ -127,7 +131,7 @@ pub(crate) fn check_hidden(
 }
 
 /// Whether a block such as a resource, provider or output uses the variable. A local value counts
-/// only if such a block uses it in turn.
+/// only if such a block uses it in turn. A module that keyhost cannot parse is left to `tofu`.
 fn is_applied(module: &Path, variable: &str) -> bool {
     let counts = |kind: &str, _is_secret| !matches!(kind, "locals" | "terraform" | "variable");
     used_variables(module, counts).is_some_and(|used| used.contains(variable))
@@ -169,14 +173,15 @@ pub(crate) fn enclosing(agent: &Agent) -> Enclosing {
             continue;
         }
 
-        // The variables files do not count as inherited, but the processes that `tofu` starts do
-        // get them, and could use a losing value from one.
+        // Not every client has the variables files, so a winning one is not inherited. But `tofu`
+        // starts keyhost with the same `--var-file` options, so a losing one can reach a client.
         let may_reach_client = |rank| rank == Rank::File || is_inherited(&name, rank);
         let runner_up = sources
             .into_iter()
             .rfind(|(rank, _)| *rank < winning_rank && may_reach_client(*rank));
 
-        // A source that is known to have the winning value selects the same key, so it may be used.
+        // The client ignores every source up to this rank. A source that is known to have the
+        // winning value selects the same key, so it may be used.
         if let Some((rank, value)) = runner_up
             && (value.is_none() || value != winning_value)
         {

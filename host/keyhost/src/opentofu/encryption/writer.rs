@@ -229,9 +229,9 @@ fn check_enforced(target: &Target) -> Result<()> {
     Err(failure(message.help(help)))
 }
 
-/// The metadata keys under which keyhost may have written this unit's data: one for each method, and
-/// [`COMMON_KEY`], which is the same for every configuration. The methods of other configurations
-/// count too, because a parent's may have written the data.
+/// The metadata keys under which keyhost may have written this unit's data: one for each method,
+/// and [`COMMON_KEY`], which is the same for every configuration. The methods of other
+/// configurations count too, because a parent's may have written the data.
 fn known_keys(agent: &Agent, unit: &Unit) -> BTreeSet<String> {
     // `main` is always included, because `keyhost init` gives its method that name.
     let mut keys = BTreeSet::from([COMMON_KEY.to_owned(), names::metadata_key("main")]);

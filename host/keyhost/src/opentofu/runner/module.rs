@@ -88,14 +88,66 @@ impl<'a> Module<'a> {
 
     /// Opens a location. `keys` says whether `tofu init` may already read the default state.
     ///
-    /// Two steps can start over with other settings, while the first `Module` still exists. Each
-    /// such retry gets a new scratch directory, so dropping the first does not unregister it.
+    /// It can start over in two cases: with the saved backend, and without the migration. Each such
+    /// retry gets a new scratch directory, so dropping the first `Module` does not unregister it.
     pub(crate) fn with_init_keys(
         runner: Runner<'a>,
         location: Location,
         launch: Launch,
         keys: InitKeys,
     ) -> Result<Self> {
+        let mut module = Self::uninitialized(runner, location, launch)?;
+
+        // Only `.terraform` names this location, and it may be left over from another branch.
+        // keyhost could then work on the wrong state, so a failure is an error.
+        if module.location.may_be_stale {
+            module.confirm_saved_backend()?;
+        }
+
+        // A scratch module lacks the credentials that the user's `tofu init` saved. It gets them if
+        // `tofu` accepts them with keyhost's variables, which a new token, say, would prevent.
+        if let Some(saved_backend) = module.location.with_saved.take()
+            && !module.runs_in_place()
+        {
+            match Variables::of(&module).and_then(|given| module.try_saved_backend(&given)) {
+                Ok(()) => {
+                    let mut location = module.location.clone();
+                    location.site.backend = saved_backend;
+                    let runner = module.runner.clone();
+                    return Self::with_init_keys(runner, location, module.launch.clone(), keys);
+                }
+                // The location is not in doubt here, and the environment may have credentials that
+                // work. So this is no error yet.
+                Err(error) => {
+                    module.unconfirmed = Some(message!(
+                        "keyhost did not use the backend settings that `tofu init` saved in {}",
+                        module_name(module.location.site.source()),
+                        cause = error
+                    ));
+                }
+            }
+        }
+
+        match module.initialize(keys) {
+            // The real module is initialized for one location at a time. An earlier run may have
+            // migrated this one, which a scratch module can then read with keyhost's own keys. If
+            // it cannot, `has_dropped_migration` makes `observe` return this error after all.
+            Err(Error::Tofu(TofuError::NotInitialized))
+                if matches!(module.runner.migration, Migration::From(_)) =>
+            {
+                let runner = Runner {
+                    migration: Migration::None,
+                    has_dropped_migration: true,
+                    ..module.runner.clone()
+                };
+                Self::at(runner, module.location.clone(), module.launch.clone())
+            }
+            result => result.map(|()| module),
+        }
+    }
+
+    /// Chooses where `tofu` runs, and registers that directory with the agent.
+    fn uninitialized(runner: Runner<'a>, location: Location, launch: Launch) -> Result<Self> {
         let site = &location.site;
         if site.backend.receives_plaintext() {
             let kind = site.backend.kind.clone();
@@ -123,51 +175,7 @@ impl<'a> Module<'a> {
         if module.runs_in_place() {
             module.variables = Arc::new(Variables::of(&module)?);
         }
-
-        // Only `.terraform` names this location, and it may be left over from another branch.
-        if module.location.may_be_stale {
-            module.confirm_saved_backend()?;
-        }
-
-        // A scratch module lacks the credentials that the user's `tofu init` saved. It gets them if
-        // `tofu` accepts them with keyhost's variables, which a new token, say, would prevent.
-        if let Some(saved_backend) = module.location.with_saved.take()
-            && !module.runs_in_place()
-        {
-            match Variables::of(&module).and_then(|given| module.try_saved_backend(&given)) {
-                Ok(()) => {
-                    let mut location = module.location.clone();
-                    location.site.backend = saved_backend;
-                    let runner = module.runner.clone();
-                    return Self::with_init_keys(runner, location, module.launch.clone(), keys);
-                }
-                // This is no error yet, because the environment may have credentials that work.
-                Err(error) => {
-                    module.unconfirmed = Some(message!(
-                        "keyhost did not use the backend settings that `tofu init` saved in {}",
-                        module_name(module.location.site.source()),
-                        cause = error
-                    ));
-                }
-            }
-        }
-
-        match module.initialize(keys) {
-            // The real module is initialized for one location at a time. An earlier run may have
-            // migrated this one, which a scratch module can then read with keyhost's own keys. If
-            // it cannot, `has_dropped_migration` makes `observe` return this error after all.
-            Err(Error::Tofu(TofuError::NotInitialized))
-                if matches!(module.runner.migration, Migration::From(_)) =>
-            {
-                let runner = Runner {
-                    migration: Migration::None,
-                    has_dropped_migration: true,
-                    ..module.runner.clone()
-                };
-                Self::at(runner, module.location.clone(), module.launch.clone())
-            }
-            result => result.map(|()| module),
-        }
+        Ok(module)
     }
 
     /// A module with the same keys and methods, and an empty local backend in a temporary
@@ -210,7 +218,8 @@ impl<'a> Module<'a> {
         Ok(module)
     }
 
-    /// Tells the agent which location a `tofu` in this module's directory works on.
+    /// Tells the agent which location a `tofu` in this module's directory works on. A
+    /// directory has one entry, so only one location of a module can be open in place at a time.
     fn register(&self) {
         let sites = &self.runner.agent().resolver.scratch;
         lock(sites).insert(self.directory(), self.location.site.clone());
@@ -399,9 +408,12 @@ impl<'a> Module<'a> {
             data_directory: data_directory.into(),
             workspace: workspace.to_owned(),
             has_state: encryption.scope != Scope::Backend,
+            // A scratch module's `init` that can read the state must not install the resource
+            // providers that it names. With `Scope::Backend`, it cannot read their names.
             forbids_providers: encryption.scope == Scope::State,
         }));
 
+        // `TF_ENCRYPTION` has to suit the files that `tofu` reads. A mirror has the real module's.
         let code_directory = match scratch {
             Some(scratch) if !scratch.is_mirror => scratch.module(),
             _ => working.clone(),
@@ -419,6 +431,7 @@ impl Drop for Module<'_> {
         let agent = self.runner.agent();
         let directory = self.directory();
         lock(&agent.resolver.scratch).remove(&directory);
+        // A scratch directory is deleted with the module, and its records go with it.
         if self.scratch.is_some() {
             agent.journal.forget(&directory);
         }

@@ -119,7 +119,8 @@ struct Relayed {
     /// The working directory and launch settings of the `tofu` call that keyhost asked Terragrunt
     /// to make, which is marked with `FINAL_CALL`.
     prepared: Option<(PathBuf, Launch)>,
-    /// Why the outputs of a dependency could not be read.
+    /// The last failure to read a dependency's outputs. If Terragrunt fails, this is reported in
+    /// place of its own error.
     cause: Option<Error>,
 }
 
@@ -211,6 +212,7 @@ impl<'a> Terragrunt<'a> {
             }));
         };
 
+        // In `modules//app`, the `//` is an ordinary separator here, which gives the module itself.
         let source = config["terraform"]["source"].as_str().and_then(|source| {
             let path = source.strip_prefix("file://").unwrap_or(source);
             fs::canonicalize(self.directory.join(path)).ok()
@@ -308,7 +310,8 @@ impl<'a> Terragrunt<'a> {
     ///
     /// Of the relayed calls, only `output` gets a real response, because Terragrunt needs the
     /// outputs of dependencies. The others succeed without output, so that Terragrunt carries on
-    /// until the [`FINAL_CALL`], after which the stand-in kills it.
+    /// until the [`FINAL_CALL`], after which the stand-in kills it. With
+    /// [`RelayMode::InitWithDependencies`], only that call arrives here.
     fn relayed(&self, mode: RelayMode, program: &OsStr, outputs: &Outputs) -> Result<Relayed> {
         let relays_only_final_call = mode == RelayMode::InitWithDependencies;
         let relay = Relay::new(&self.runner.encryption, relays_only_final_call)?;
@@ -320,6 +323,7 @@ impl<'a> Terragrunt<'a> {
         let mut cause = None;
         let finished = relay.run(&mut command, |call| {
             // The arguments of `init` hold the backend settings for later calls in its directory.
+            // Before a `plan` or an `output`, they come from Terragrunt's automatic `init`.
             if call.command.words().first() == Some(&"init") {
                 inits.insert(call.directory.clone(), call.command.clone());
                 let marker = call.directory.join(INIT_REQUIRED);
@@ -382,8 +386,9 @@ impl<'a> Terragrunt<'a> {
                 .arg(FINAL_CALL),
         };
 
-        // A unit can choose its `tofu` binary with `terraform_binary`, so the binary is
-        // unknown until `render` has finished.
+        // The stand-in passes version queries, and calls that it does not relay, to `PROGRAM`. A
+        // unit can choose that with `terraform_binary`, so it is unknown until `render` has
+        // finished. Without it, the stand-in prints a fixed version.
         if mode != RelayMode::Render {
             command.env(PROGRAM, program);
         }
@@ -416,6 +421,7 @@ impl<'a> Terragrunt<'a> {
         runner.connect_to_agent(&mut command, &encryption, &unit, &self.directory)?;
         // Without `PWD`, Terragrunt would see its directory with the symbolic links resolved.
         command.env("PWD", &self.directory);
+        // Terragrunt is a Go program, which starts faster with less garbage collection.
         start_quickly(&mut command);
 
         // A `.terragrunt-filters` file could hide units.
@@ -509,7 +515,8 @@ fn shorten(diagnostic: &str) -> String {
     process::quoted(&kept).to_string()
 }
 
-/// The outputs that were read so far, by their backend and workspace.
+/// The outputs that were read so far, by their backend and workspace. Those identify the state, so
+/// units that depend on the same state share its outputs, whichever credentials they have.
 #[derive(Default)]
 pub(crate) struct Outputs(Mutex<BTreeMap<String, Payload>>);
 

@@ -51,15 +51,16 @@ impl Variables {
         let inputs = module.launch.environment.inputs();
         let mut values = given_values(module)?;
 
-        // Only `tofu` can tell whether a module that keyhost cannot parse is invalid.
+        // Only `tofu` can tell whether a module that keyhost cannot parse is invalid. Then only
+        // keyhost's own configuration says which variables are secret.
         let roles = VariableRoles::read(&unit.site.working, &inputs).unwrap_or_default();
         let is_secret =
             |name: &str| roles.secret.contains(name) || is_secret(&unit.loaded.config, name);
         let evaluated = evaluated_variables(&unit.site.working, &roles, &module.runner.migration);
         values.retain(|name, _| !is_secret(name) || evaluated.contains(name));
 
-        // Only here does the module's own method encrypt, so that a wrong default gives a wrong
-        // key.
+        // A migration runs `tofu` in the real module if its method needs that module's files or
+        // variables. If that method encrypts, a wrong default gives the state a wrong key.
         if module.runs_in_place() && matches!(module.runner.migration, Migration::To(_)) {
             check_defaults(module, &values)?;
         }
@@ -171,6 +172,8 @@ fn given_values(module: &Module<'_>) -> Result<Map<String, Value>> {
     let usual_commands = ["plan", "apply", "init"]
         .map(|name| CommandLine::new(vec![name.to_owned()], &module.launch.environment));
     for command in usual_commands.iter().chain(&module.launch.init) {
+        // With no other inputs and no declaration, `backend_inputs` returns just the command's
+        // `-var` and `-var-file` options.
         let module_inputs = site::ModuleInputs {
             source: site.source(),
             working: &site.working,

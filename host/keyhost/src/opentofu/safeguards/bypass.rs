@@ -93,6 +93,7 @@ impl Check {
             .iter()
             .map(|word| word.to_string_lossy().into_owned())
             .collect();
+        // `is_tofu` is false for `tofu test`, but `examine` needs no evidence for that command.
         let is_script = !invocation.is_tofu() && !words.first()?.ends_with("terragrunt");
         let has_writing_word = words
             .iter()
@@ -170,6 +171,7 @@ impl Check {
             // Terragrunt works in a copy of the module, but the user knows it by its source.
             let site = agent.resolver.site(lookup, &agent.caller(&directory));
             let source = site.as_ref().map_or(&*directory, |site| site.source());
+            // If `declared` fails, `warn_about_unjudged` has already covered a local state.
             if self.invocation.is_tofu() || directory.join(guard::FILE_NAME).exists() {
                 to_refuse.insert(shown(source));
             } else if lookup
@@ -194,7 +196,9 @@ impl Check {
             && self.is_new(&path)
         {
             let finding = Finding::UnencryptedTestState(lookup::relative(&path));
-            agent.warn(&finding.explain_with(false, shown));
+            // The suggested commands will run in the working directory, not beside the file.
+            let is_beside = false;
+            agent.warn(&finding.explain_with(is_beside, shown));
         }
     }
 
@@ -322,6 +326,9 @@ impl Check {
     }
 
     /// Whether the command used the module, and left it with a state that should be encrypted.
+    ///
+    /// In a remote backend, this misses a workspace that is not selected, and a module in which
+    /// another `tofu` of the same command did call the agent.
     fn has_plaintext(
         &self,
         agent: &Agent,
@@ -353,8 +360,9 @@ impl Check {
         };
 
         // A command such as `psql` requests no key, because it only needs a lease (a temporary
-        // credential). The backend may need that lease too, which is closed by now.
-        let is_expected = evidence == Evidence::Suspicion && has_leases(agent);
+        // credential). The backend may need that lease too, which is closed by now. So a mere
+        // suspicion causes no warning if the configuration declares a lease.
+        let is_expected = evidence == Evidence::Suspicion && declares_leases(agent);
         if !is_expected && !agent.resolver.lookup.excludes(directory) {
             warn_unchecked(agent, directory, &error.explain().without_help());
         }
@@ -432,7 +440,7 @@ fn warn_unchecked(agent: &Agent, directory: &Path, cause: &Message) {
     agent.warn(&warning);
 }
 
-fn has_leases(agent: &Agent) -> bool {
+fn declares_leases(agent: &Agent) -> bool {
     let config = agent.root().config();
     config
         .addresses(PluginKind::EphemeralResource)
@@ -464,7 +472,8 @@ fn left_unencrypted(modules: BTreeSet<String>) -> Option<TofuError> {
     (!list.is_empty()).then_some(TofuError::LeftUnencrypted(list))
 }
 
-/// Terraform 1.11 records its version with the saved backend, which OpenTofu 1.11 does not.
+/// Terraform 1.11 records its version with the saved backend, which OpenTofu 1.11 does not. For a
+/// release that differs, a wrong answer changes only which remote states are read.
 fn is_from_terraform(data_directory: &Path) -> bool {
     let bytes = file::read(&data_directory.join(STATE_FILE), 4 << 20).unwrap_or_default();
     serde_json::from_slice::<Value>(&bytes)

@@ -80,7 +80,8 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
         let directory = lookup::relative(&directory);
         directories.insert(directory.clone());
 
-        // A failed decryption is reported even if the command as a whole has succeeded.
+        // A failed decryption is reported even if the command as a whole has succeeded. `keyhost
+        // exec` drops this finding, because it shows the same error through `failures`.
         if let Some(reason) = activity.failure {
             findings.push(Finding::Unreadable(reason.to_string()));
             continue;
@@ -129,7 +130,8 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
     findings
 }
 
-/// Reports a module's state if it is unencrypted, or is damaged in a remote backend.
+/// Reports a module's state if it is unencrypted, or is damaged in a remote backend. A damaged
+/// local state is left to the caller, because `read_without_key` skips local backends.
 fn rejected_state(
     agent: &Agent,
     directory: &Path,
@@ -201,6 +203,7 @@ pub fn encrypted_push(invocation: &Invocation) -> Option<Finding> {
         directory: invocation.directory.clone(),
         file,
         is_forced: invocation.is_forced(),
+        // No message uses this field.
         damaged: damaged_file(&environment, &invocation.directory, &workspace),
     })
 }
@@ -254,13 +257,15 @@ pub fn examine(agent: &Agent, directory: &Path) -> Vec<Finding> {
     if module.is_module && guard::own_method(&module).is_none() && !guard::is_active(directory) {
         findings.push(Finding::MissingGuard(directory.join(guard::FILE_NAME)));
     }
+    // A Terragrunt stack generates its units, so it has to arrange for their guard files.
     if Listing::read(directory).is_ok_and(|listing| guard::is_unguarded_stack(&listing)) {
         findings.push(Finding::UnguardedStack(directory.to_owned()));
     }
     findings
 }
 
-/// Reports a workspace's local state if it is unencrypted, or cannot be read for any reason.
+/// Reports a workspace's local state if it is unencrypted, even if a fallback accepts that. Damage
+/// and every other reason why it cannot be read give [`Finding::Unreadable`].
 fn examine_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Finding> {
     let path = state_path(agent, directory, workspace)?;
     // An empty file is not a problem: `tofu` leaves one when it moves a state to a backend.

@@ -4,8 +4,9 @@
 //! another state, which `rekey` would then encrypt with this module's key. So keyhost checks the
 //! *saved backend*: the settings that a `tofu init` has recorded in its data directory.
 //!
-//! The [parent module](super) describes where `tofu` runs: in a scratch module, a mirror or in
-//! place.
+//! `tofu` runs in one of three places. A *scratch module* is temporary, and has only the backend
+//! settings. *In place* means in the real module. A *mirror* is a scratch module that links to the
+//! real module's files, and whose location is a temporary local backend instead of the real one.
 
 use std::process::Stdio;
 
@@ -27,13 +28,13 @@ impl Module<'_> {
     /// Fails if the `backend` block has changed since `tofu init`. Only `tofu` can detect that, so
     /// this runs `tofu workspace list` in the module.
     pub(super) fn confirm_saved_backend(&self) -> Result<()> {
-        // In place, `self.variables` already has keyhost's values, so nothing else can be tried.
+        // A module that runs in place got keyhost's values when it was opened.
         if self.runs_in_place() {
             return self.try_saved_backend(&self.variables);
         }
 
-        // Otherwise `self.variables` passes none, so the module's own values apply. They come
-        // first, because the user's `tofu init` may not have had keyhost's.
+        // A scratch module needs no variables, so the first try has the module's own values. They
+        // come first, because the user's `tofu init` may not have had keyhost's.
         self.try_saved_backend(&self.variables)
             .or_else(|_| self.try_saved_backend(&Variables::of(self)?))
     }
@@ -46,7 +47,8 @@ impl Module<'_> {
         command.args(LIST_WORKSPACES).args(variables.option());
 
         let list = process::run(&mut command, Stdio::null())?.redacting(&variables.secrets);
-        // This fails if a wrapper has redirected the command.
+        // This fails if the agent has seen a key request from another directory or workspace than
+        // keyhost intended, which means that a wrapper has redirected the command.
         self.take_refusals(&site.working, workspace)?;
 
         if list.failed_with(NOT_INITIALIZED) {
@@ -64,8 +66,8 @@ impl Module<'_> {
             .into())
     }
 
-    /// Tells the user if keyhost did not use the saved credentials. Call it after a failure, which
-    /// that may explain.
+    /// A scratch module gets the credentials in the saved backend only if `tofu` accepted that
+    /// backend when the module was opened. Call this after a failure, to tell the user if not.
     pub(super) fn warn_if_unconfirmed(&self) {
         if let Some(unconfirmed) = &self.unconfirmed {
             self.runner.agent().warn(unconfirmed);
@@ -83,6 +85,7 @@ impl Module<'_> {
             && let Some(init) = self.init_with_keys(scratch)
         {
             self.check_scratch_backend(scratch, &init.process)?;
+            // `status` later takes this result instead of reading the state again.
             self.keep_first_read(init);
             return Ok(());
         }
@@ -103,8 +106,8 @@ impl Module<'_> {
                 warn_about_other_version(self);
                 Err(init.error("tofu failed to configure the backend").into())
             }
-            // A mirror must have exactly its temporary backend, or a write could reach the real
-            // state.
+            // A mirror must have its temporary backend, or a write could reach the real state.
+            // `covers` means that both have the same states.
             Some(saved) if scratch.is_mirror && !saved.covers(&self.location.site.backend) => {
                 let cause = message!(
                     "an override file of the module, or a wrapper of tofu, replaces the temporary backend",
@@ -119,7 +122,7 @@ impl Module<'_> {
     fn initialize_in_place(&self) -> Result<()> {
         let site = &self.location.site;
         let current = Backend::current(&self.launch.environment, &site.working);
-        // `covers` means that both have the same states.
+        // `covers` lets its receiver, the location, omit a connection string that `init` saved.
         if site.backend.covers(&current) {
             return Ok(());
         }

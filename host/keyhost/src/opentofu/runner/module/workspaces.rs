@@ -6,10 +6,13 @@
 //!
 //! 1. [`Module::list_workspaces`] starts tracking, unless the list itself shows a state.
 //! 2. [`Module::note_empty`] records each workspace that turns out to have no state.
-//! 3. [`Module::take_empty_gap`] returns the gap once all workspaces are recorded.
+//! 3. [`Module::take_empty_gap`] returns the gap once all the [`Module::telling_workspaces`] are
+//!    recorded.
 //!
 //! A *wildcard* is a `*` in a declared setting, as in `key=*/app.tfstate`. The user probably meant
-//! a pattern, but it is an ordinary character there, and stays in the location's name.
+//! a pattern, but it is an ordinary character there, and stays in the location's name. If it
+//! affects no listed workspace, step 3 finds nothing, so [`Module::wildcard_gap`] reports it after
+//! step 1.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -39,7 +42,7 @@ struct WorkspaceList {
 
 impl Module<'_> {
     /// The names of all workspaces: those that the backend lists, and those that the `states` block
-    /// declares.
+    /// declares. A backend that does not support workspaces has only the default one.
     ///
     /// # Errors
     /// If the backend cannot be reached.
@@ -82,7 +85,8 @@ impl Module<'_> {
             }
         }
 
-        // If the bucket cannot be listed, the user has to declare the workspaces.
+        // If the bucket cannot be listed, the user has to declare the workspaces. There is room for
+        // one gap, so this one replaces any that the location has.
         let gap = if list.is_denied && self.location.workspaces.is_empty() {
             Some(Gap::new(
                 self.location.site.source(),
@@ -165,7 +169,8 @@ impl Module<'_> {
         let mut command = self.backend_command(&LIST_WORKSPACES)?;
         // If the `s3` backend may not list its bucket, it reports only the default workspace, and
         // shows the denial only in its debug log. That log goes into the scratch module's private
-        // directory, and is deleted with it.
+        // directory, and is deleted with it. A module that runs in place has no such directory, so
+        // a denial goes unnoticed there.
         let log = match &self.scratch {
             Some(scratch) if self.location.site.backend.kind == "s3" => Some(scratch.log()),
             _ => None,
