@@ -82,7 +82,7 @@ pub struct Agent {
     /// names. The variables given to the command are meant for it. [`Self::unlock_unit`] sets it,
     /// and so does `Inventory::scan`. Set it before that configuration's first new key is
     /// requested, because [`Self::check_given_secrets`] caches its verdict.
-    pub(crate) named: Mutex<Option<PathBuf>>,
+    pub(crate) named_config: Mutex<Option<PathBuf>>,
     pub(crate) journal: Journal,
     pub(crate) watches: Watches,
     pub(super) running: Running,
@@ -125,7 +125,7 @@ impl Agent {
             root,
             socket: OnceLock::new(),
             callback_program: OnceLock::new(),
-            named: Mutex::default(),
+            named_config: Mutex::default(),
             journal: Journal::default(),
             watches: Watches::default(),
             running: Running::default(),
@@ -277,7 +277,7 @@ impl Agent {
     /// [`Self::check_given_secrets`] then assumes that supplied secrets are meant for that unit.
     pub(crate) fn unlock_unit(&self, unit: &Unit) -> Result<()> {
         let session = self.session(&unit.loaded);
-        *lock(&self.named) = Some(session.identity().to_owned());
+        *lock(&self.named_config) = Some(session.identity().to_owned());
 
         let providers = session.providers();
         let new_keys = || {
@@ -390,7 +390,7 @@ impl Agent {
     /// this configuration, in or below its directory.
     fn is_selected_by_user(&self, session: &Session) -> bool {
         let identity = session.identity();
-        if lock(&self.named).as_deref() == Some(identity) {
+        if lock(&self.named_config).as_deref() == Some(identity) {
             return true;
         }
         identity == self.root().identity()

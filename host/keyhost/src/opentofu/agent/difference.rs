@@ -71,7 +71,7 @@ pub(crate) struct Tofu<'a> {
     pub(crate) command: &'a CommandLine,
     /// Whether the user ran the command. If not, keyhost itself works on the state, as in `rekey`,
     /// and the command stands for the one that the user usually runs.
-    pub(crate) is_typed: bool,
+    pub(crate) is_run_by_user: bool,
 }
 
 impl<'a> Tofu<'a> {
@@ -80,14 +80,14 @@ impl<'a> Tofu<'a> {
         Self {
             module,
             command,
-            is_typed: true,
+            is_run_by_user: true,
         }
     }
 
     /// A [usual command](Comparison::usual_command).
     pub(crate) fn usual(module: &'a Path, command: &'a CommandLine) -> Self {
         Self {
-            is_typed: false,
+            is_run_by_user: false,
             ..Self::typed(module, command)
         }
     }
@@ -97,7 +97,7 @@ impl<'a> Tofu<'a> {
         // `TF_VAR_…` would override a unit's `inputs`, and so change the resources.
         let is_terragrunt =
             is_terragrunt_unit(self.module) || Download::containing(self.module).is_some();
-        if is_terragrunt || !self.is_typed {
+        if is_terragrunt || !self.is_run_by_user {
             return SELECT_BY_STATE.to_owned();
         }
         format!(

@@ -83,7 +83,7 @@ pub(crate) struct Activity {
     /// The size of the state when the agent last decrypted it.
     pub(crate) state_size: Option<u64>,
     /// Why decryption last failed.
-    pub(crate) failure: Option<Message>,
+    pub(crate) decryption_failure: Option<Message>,
     /// The errors of all failed requests.
     pub(crate) errors: BTreeSet<RequestError>,
     /// The module's own directory. Terragrunt runs `tofu` in a copy.

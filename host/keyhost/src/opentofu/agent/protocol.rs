@@ -111,9 +111,9 @@ pub(crate) struct Call {
     #[serde(with = "SerializedTarget")]
     pub(crate) target: TargetName,
     pub(crate) role: Role,
-    pub(crate) plaintext: Plaintext,
+    pub(crate) plaintext: AllowedPlaintext,
     #[serde(default)]
-    pub(crate) keys: Keys,
+    pub(crate) keys: DecryptionKeys,
     /// Whether the command re-encrypts the state, as `keyhost rekey` does, and so is expected to
     /// change its readers to the configured ones.
     #[serde(default)]
@@ -144,7 +144,7 @@ impl Call {
 
 /// The keys that [`Role::Decrypt`] tries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Keys {
+pub(crate) enum DecryptionKeys {
     /// The readers that [`decide`](crate::keys::decision::decide) returns without a migration.
     #[default]
     Usual,
@@ -160,7 +160,7 @@ pub(crate) enum Keys {
 /// be stricter. The agent refuses such a module if `tofu` would write its data unencrypted. If
 /// `tofu` would only read such data, it warns, or refuses under a team key or `enforced`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Plaintext {
+pub(crate) struct AllowedPlaintext {
     /// Whether `tofu` reads unencrypted states.
     pub(crate) states: bool,
     /// Whether `tofu` reads unencrypted plans.
@@ -175,8 +175,8 @@ pub(crate) struct Plaintext {
     /// unencrypted data, unless the module's target is `enforced`.
     pub(crate) is_migration: bool,
     /// Whether `tofu` writes states unencrypted, rather than only reading such states.
-    #[serde(default)]
-    pub(crate) writes_states: bool,
+    #[serde(default, rename = "writes_states")]
+    pub(crate) writes_plaintext_states: bool,
     #[serde(default)]
     pub(crate) new_plans: NewPlans,
 }
@@ -264,8 +264,9 @@ pub(crate) enum Role {
 }
 
 impl Role {
-    /// Whether the call has [`Plaintext::sources`]. One call at the start of `tofu` is enough, and
-    /// keeps `TF_ENCRYPTION` small. Without such a call, no data source is checked by name.
+    /// Whether the call has [`AllowedPlaintext::sources`]. One call at the start of `tofu` is
+    /// enough, and keeps `TF_ENCRYPTION` small. Without such a call, no data source is checked by
+    /// name.
     pub(crate) fn lists_sources(&self, target: &TargetName) -> bool {
         matches!((self, target), (Self::Write { .. }, TargetName::State))
     }
@@ -510,8 +511,8 @@ impl Callback {
             lookup: false,
             target: TargetName::State,
             role: Role::Relay(socket),
-            plaintext: Plaintext::default(),
-            keys: Keys::default(),
+            plaintext: AllowedPlaintext::default(),
+            keys: DecryptionKeys::default(),
             is_rekey: false,
             needs_backup: false,
             expected: None,

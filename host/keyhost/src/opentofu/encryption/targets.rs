@@ -22,7 +22,7 @@ use crate::keys::key_provider::KeyProviders;
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::invocation::{Invocation, Mode};
-use crate::opentofu::agent::protocol::{NewPlans, Plaintext, RemoteDefault};
+use crate::opentofu::agent::protocol::{AllowedPlaintext, NewPlans, RemoteDefault};
 use crate::opentofu::state_resolution::survey::Survey;
 
 /// The `default` block of `remote_state_data_sources`, which has the empty name.
@@ -248,7 +248,7 @@ pub(super) fn plaintext(
     invocation: &Invocation,
     targets: &[Target],
     other_sources: &BTreeSet<String>,
-) -> Plaintext {
+) -> AllowedPlaintext {
     let find = |name: TargetName| targets.iter().find(|target| target.name == name);
     let state = find(TargetName::State);
     let plan = find(TargetName::Plan);
@@ -283,7 +283,7 @@ pub(super) fn plaintext(
         None => NewPlans::Absent,
     };
 
-    Plaintext {
+    AllowedPlaintext {
         states: state.is_none_or(Target::accepts_plaintext),
         plans: plan.is_none_or(Target::accepts_plaintext) && !ignores_plans,
         remote_states,
@@ -291,7 +291,7 @@ pub(super) fn plaintext(
             .map(|(name, target)| (name.clone(), target.is_some_and(Target::accepts_plaintext)))
             .collect(),
         is_migration: migration.adds_method(),
-        writes_states: writes_plaintext_states,
+        writes_plaintext_states,
         new_plans,
     }
 }

@@ -25,7 +25,7 @@ use crate::keys::key_provider::KeyProviders;
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::invocation::Invocation;
-use crate::opentofu::agent::protocol::{Call, Callback, Keys, Plaintext, Role};
+use crate::opentofu::agent::protocol::{AllowedPlaintext, Call, Callback, DecryptionKeys, Role};
 use crate::opentofu::state_resolution::loader::Loaded;
 use crate::opentofu::state_resolution::resolver::Unit;
 use crate::opentofu::state_resolution::survey::Survey;
@@ -45,7 +45,7 @@ pub(super) struct Writer<'a> {
     /// The data sources that only other configurations name.
     other_sources: BTreeSet<String>,
     /// The unencrypted data that the targets allow. Every call reports it to the agent.
-    plaintext: Plaintext,
+    plaintext: AllowedPlaintext,
     /// The output so far.
     blocks: Blocks,
     /// The `Record` providers that all remote states share, by their metadata keys.
@@ -192,13 +192,13 @@ impl<'a> Writer<'a> {
     }
 
     /// The keys that the agent tries when it decrypts.
-    fn decryption_keys(&self) -> Keys {
+    fn decryption_keys(&self) -> DecryptionKeys {
         if self.encryption.is_drill {
-            Keys::Recovery
+            DecryptionKeys::Recovery
         } else if self.encryption.migration.method() == Some(&OtherMethod::Parent) {
-            Keys::WithParents
+            DecryptionKeys::WithParents
         } else {
-            Keys::Usual
+            DecryptionKeys::Usual
         }
     }
 }

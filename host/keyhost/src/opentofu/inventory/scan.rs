@@ -77,7 +77,7 @@ impl Inventory<'_> {
         // Tell the agents which configuration the command's variables are meant for. Judging starts
         // servers, so this has to follow it.
         for server in &self.servers {
-            lock(&server.agent().named).clone_from(&named);
+            lock(&server.agent().named_config).clone_from(&named);
         }
         shared_locations::check(self, &mut entries);
         self.skip_other_keys(&mut entries);

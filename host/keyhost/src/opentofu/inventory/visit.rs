@@ -212,7 +212,7 @@ impl<'a, T: Send> Visit<'a, T> {
         } = opened;
 
         // A declared location may be mistyped if none of these workspaces has a state.
-        let telling = module.telling_workspaces(&workspaces);
+        let telling = module.workspaces_showing_location(&workspaces);
         let parts = workspaces.len();
         let numbered: Vec<_> = workspaces.iter().enumerate().collect();
         threads::map(&numbered, self.jobs, |&(part, name)| {

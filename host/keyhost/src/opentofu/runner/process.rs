@@ -285,7 +285,7 @@ pub(crate) struct Observed {
     pub(crate) failure: Option<String>,
     /// Set only for the unencrypted state of a module that does not use keyhost. It replaces the
     /// usual advice to encrypt the state.
-    pub(crate) instead_of_migration: Option<String>,
+    pub(crate) neighbour_advice: Option<String>,
     /// The requests that the agent refused, such as a write with read-only access.
     pub(crate) refusals: Refusals,
     /// Whether `tofu` could also decrypt with a migration's method, which the agent does not see.
@@ -312,7 +312,7 @@ impl Observed {
 
     /// The error for a failed command. The agent's account is preferred to `tofu`'s text.
     pub(crate) fn error(self, summary: &'static str) -> TofuError {
-        if let Some(advice) = self.instead_of_migration {
+        if let Some(advice) = self.neighbour_advice {
             return TofuError::failed(
                 summary,
                 Message::new("found an unencrypted state").help(advice),

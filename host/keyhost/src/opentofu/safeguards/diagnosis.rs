@@ -82,7 +82,7 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
 
         // A failed decryption is reported even if the command as a whole has succeeded. `keyhost
         // exec` drops this finding, because it shows the same error through `failures`.
-        if let Some(reason) = activity.failure {
+        if let Some(reason) = activity.decryption_failure {
             findings.push(Finding::Unreadable(reason.to_string()));
             continue;
         }

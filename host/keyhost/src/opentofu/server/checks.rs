@@ -30,7 +30,7 @@ use super::writes::{backend_after_command, writes};
 use crate::error::{Result, UnitError};
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::selection::writer;
-use crate::opentofu::agent::protocol::{Call, NewPlans, Plaintext, RemoteDefault, Role};
+use crate::opentofu::agent::protocol::{AllowedPlaintext, Call, NewPlans, RemoteDefault, Role};
 use crate::opentofu::agent::readers::access_changes;
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::state_resolution::caller::Caller;
@@ -117,7 +117,7 @@ fn check_own_data(
     session: &Session,
     unit: &Unit,
     caller: &Caller,
-    allowed: &Plaintext,
+    allowed: &AllowedPlaintext,
 ) -> Result<()> {
     for (name, is_allowed) in [
         (TargetName::State, allowed.states),
@@ -136,7 +136,7 @@ fn check_own_data(
 
         // Data that the unit encrypts must never be written unencrypted.
         let is_written = || match name {
-            TargetName::State => allowed.writes_states,
+            TargetName::State => allowed.writes_plaintext_states,
             _ => saves_unencrypted_plan(unit, caller, allowed),
         };
         if !decision.writer().is_plaintext() && is_written() {
@@ -234,7 +234,7 @@ fn unencrypted_sources(agent: &Agent, unit: &Unit, call: &Call) -> Vec<String> {
 
 /// Whether `tofu` would save a plan unencrypted. If the arguments of `tofu` are unknown, this
 /// assumes that it saves a plan.
-fn saves_unencrypted_plan(unit: &Unit, caller: &Caller, allowed: &Plaintext) -> bool {
+fn saves_unencrypted_plan(unit: &Unit, caller: &Caller, allowed: &AllowedPlaintext) -> bool {
     let is_encrypted_by_module = || {
         Outline::read(&unit.site.working, &Inputs::default())
             .plan

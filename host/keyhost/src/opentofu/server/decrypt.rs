@@ -36,7 +36,7 @@ use crate::keys::key_provider::output::DecryptionKey;
 use crate::keys::method;
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::journal::EventKind;
-use crate::opentofu::agent::protocol::{Call, Keys, Plaintext, Role};
+use crate::opentofu::agent::protocol::{AllowedPlaintext, Call, DecryptionKeys, Role};
 use crate::opentofu::agent::relatives::{Relatives, relatives_among};
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::state_resolution::lookup::Origin;
@@ -60,8 +60,8 @@ pub(crate) fn decrypt_local(
         lookup: agent.options.lookup,
         target: TargetName::State,
         role: Role::Decrypt,
-        plaintext: Plaintext::default(),
-        keys: Keys::Usual,
+        plaintext: AllowedPlaintext::default(),
+        keys: DecryptionKeys::Usual,
         is_rekey: false,
         needs_backup: false,
         expected: None,
@@ -124,7 +124,7 @@ pub(super) fn decrypt(
             }
             // The user asked for these keys with `--migrate-from parent`, so their errors are
             // shown.
-            Err(more) if call.keys == Keys::WithParents => {
+            Err(more) if call.keys == DecryptionKeys::WithParents => {
                 let parent = shown_text::path(other.path());
                 for (method, error) in more {
                     causes.push((format!("{parent}: {method}"), error));
@@ -246,7 +246,7 @@ fn warn_about_relative(
     let ResolvedCall { call, unit, .. } = resolved;
     // `rekey --migrate-from parent` reports the change itself. `expected` is set for each `tofu`
     // that `rekey` runs, whereas `is_rekey` would miss the reads before the rewrite.
-    let is_moving = call.keys == Keys::WithParents && call.expected.is_some();
+    let is_moving = call.keys == DecryptionKeys::WithParents && call.expected.is_some();
     // keyhost does not know which configuration such a Terragrunt dependency has.
     let is_unidentified = unit.site.origin == Origin::Dependency;
     if call.target != TargetName::State || is_unidentified || is_moving {
@@ -318,12 +318,12 @@ fn try_methods(
     let mut causes = Vec::new();
     for stored in candidates {
         let find = |address: &Address| match call.keys {
-            Keys::Recovery if !session.providers().has_recovery_identity() => {
+            DecryptionKeys::Recovery if !session.providers().has_recovery_identity() => {
                 Err(Error::Recovery("no recovery identity was given".to_owned()))
             }
             // A recovery drill must use only the recovery identity. Unlike `stored_key`,
             // `decryption_key` does not fall back from it to the key provider.
-            Keys::Recovery => session.providers().decryption_key(address, stored),
+            DecryptionKeys::Recovery => session.providers().decryption_key(address, stored),
             _ => agent.stored_key(session, &call.target, address, stored),
         };
         for (position, named) in ciphers() {
@@ -346,8 +346,8 @@ fn relatives(agent: &Agent, resolved: &ResolvedCall<'_>) -> Relatives {
         unit,
     } = resolved;
     let migration = match call.keys {
-        Keys::WithParents => Migration::From(OtherMethod::Parent),
-        Keys::Usual | Keys::Recovery => Migration::None,
+        DecryptionKeys::WithParents => Migration::From(OtherMethod::Parent),
+        DecryptionKeys::Usual | DecryptionKeys::Recovery => Migration::None,
     };
 
     let others = agent.resolver.predecessors(lookup, unit);

@@ -35,7 +35,7 @@ use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::team::require_own_access;
 use crate::mutex::lock;
 use crate::opentofu::agent::journal::EventKind;
-use crate::opentofu::agent::protocol::{Call, Decryption, HexKey, Keys, Response, Role};
+use crate::opentofu::agent::protocol::{Call, Decryption, DecryptionKeys, HexKey, Response, Role};
 use crate::opentofu::agent::readers::{check_readers, check_saved_plan, warn_about_readers};
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::state_resolution::caller::Caller;
@@ -229,7 +229,7 @@ impl KeyRequest<'_> {
         // that only another configuration has unlocked, the module could not read the result.
         let may_change_key = session.keys_for(target)?.readers.len() > 1
             || call.plaintext.is_migration
-            || call.keys == Keys::WithParents;
+            || call.keys == DecryptionKeys::WithParents;
         if *target == TargetName::State && may_change_key {
             require_own_access(session.providers(), address)?;
         }

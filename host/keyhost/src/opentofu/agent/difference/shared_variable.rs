@@ -49,7 +49,7 @@ impl SharedVariable<'_> {
             return false;
         }
 
-        let carries_variables = self.tofu.is_typed && command.evaluates_module();
+        let carries_variables = self.tofu.is_run_by_user && command.evaluates_module();
         match self.theirs {
             Origin::Named(_) => true,
             Origin::ModuleDefault(_) => carries_variables,
@@ -73,7 +73,7 @@ impl SharedVariable<'_> {
             _ => false,
         };
         let differs_from_file = self.differs && matches!(self.theirs, Origin::File(_));
-        !self.tofu.is_typed && is_exported && differs_from_file
+        !self.tofu.is_run_by_user && is_exported && differs_from_file
     }
 
     /// Whether `tofu` has another value than keyhost, and that value counts as evidence.
@@ -121,7 +121,7 @@ impl SharedVariable<'_> {
         const BY_WORKSPACE: &str = "if workspaces differ, select the key by `terraform.workspace`";
 
         match self.location {
-            Some(location) if self.tofu.is_typed => message!(
+            Some(location) if self.tofu.is_run_by_user => message!(
                 "the module is initialized for the state in {location}, so ",
                 then = message,
                 help = "if you meant another state, first run `keyhost exec -- tofu init -reconfigure` with its backend settings; only if you meant this one, give tofu its variables file instead; {BY_WORKSPACE}"

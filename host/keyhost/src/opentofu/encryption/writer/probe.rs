@@ -14,7 +14,9 @@ use crate::error::Result;
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::invocation::Mode;
-use crate::opentofu::agent::protocol::{Call, Keys, NewPlans, Plaintext, RemoteDefault, Role};
+use crate::opentofu::agent::protocol::{
+    AllowedPlaintext, Call, DecryptionKeys, NewPlans, RemoteDefault, Role,
+};
 use crate::opentofu::encryption::blocks::Blocks;
 use crate::opentofu::encryption::{Access, Encryption};
 
@@ -23,7 +25,7 @@ const PROBE: &str = "keyhost_probe";
 impl Writer<'_> {
     pub(super) fn add_probe_if_needed(&mut self) -> Result<()> {
         // A wrapper, such as Terragrunt, may reach a module whose own configuration encrypts.
-        if self.invocation.mode == Mode::Wrapper && self.plaintext.writes_states {
+        if self.invocation.mode == Mode::Wrapper && self.plaintext.writes_plaintext_states {
             return add_plaintext_probe(self.encryption, self.agent, &mut self.blocks);
         }
 
@@ -51,16 +53,16 @@ pub(crate) fn add_plaintext_probe(
         lookup: agent.options.lookup,
         target: TargetName::Remote(PROBE.to_owned()),
         role: Role::Probe,
-        plaintext: Plaintext {
+        plaintext: AllowedPlaintext {
             states: true,
             plans: true,
             remote_states: RemoteDefault::Absent,
             sources: BTreeMap::new(),
             is_migration: false,
-            writes_states: true,
+            writes_plaintext_states: true,
             new_plans: NewPlans::Absent,
         },
-        keys: Keys::Usual,
+        keys: DecryptionKeys::Usual,
         is_rekey: false,
         needs_backup: false,
         expected: None,

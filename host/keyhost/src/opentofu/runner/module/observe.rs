@@ -116,7 +116,7 @@ impl Module<'_> {
         // A neighbour is a module in the repository that does not use keyhost. The usual advice to
         // encrypt its state would make it unreadable there.
         if observed.has_unencrypted_state() && self.is_neighbour() {
-            observed.instead_of_migration = Some(neighbour::advice(self.location.site.source()));
+            observed.neighbour_advice = Some(neighbour::advice(self.location.site.source()));
         }
         Ok(observed)
     }
@@ -138,7 +138,7 @@ impl Module<'_> {
             stored: StoredMetadata::new(),
             method: None,
             failure: None,
-            instead_of_migration: None,
+            neighbour_advice: None,
             refusals: self.take_refusals(&self.directory(), workspace)?,
         };
 

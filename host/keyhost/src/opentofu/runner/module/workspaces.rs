@@ -6,8 +6,8 @@
 //!
 //! 1. [`Module::list_workspaces`] starts tracking, unless the list itself shows a state.
 //! 2. [`Module::note_empty`] records each workspace that turns out to have no state.
-//! 3. [`Module::take_empty_gap`] returns the gap once all the [`Module::telling_workspaces`] are
-//!    recorded.
+//! 3. [`Module::take_empty_gap`] returns the gap once all the
+//!    [`Module::workspaces_showing_location`] are recorded.
 //!
 //! A *wildcard* is a `*` in a declared setting, as in `key=*/app.tfstate`. The user probably meant
 //! a pattern, but it is an ordinary character there, and stays in the location's name. If it
@@ -131,7 +131,7 @@ impl Module<'_> {
     /// Those of `workspaces` whose state would show that the location is declared correctly, for
     /// [`Self::take_empty_gap`]. With a wildcard, only the states that it affects can show that: a
     /// `*` in `workspace_dir`, for example, does not affect the default workspace.
-    pub(crate) fn telling_workspaces(&self, workspaces: &[String]) -> Vec<String> {
+    pub(crate) fn workspaces_showing_location(&self, workspaces: &[String]) -> Vec<String> {
         workspaces
             .iter()
             .filter(|name| !self.location.has_wildcard || self.location(name).contains('*'))
@@ -141,7 +141,7 @@ impl Module<'_> {
 
     /// The gap of a wildcard that affects none of the `listed` workspaces.
     pub(crate) fn wildcard_gap(&self, listed: &[String]) -> Option<Gap> {
-        if !self.location.has_wildcard || !self.telling_workspaces(listed).is_empty() {
+        if !self.location.has_wildcard || !self.workspaces_showing_location(listed).is_empty() {
             return None;
         }
 

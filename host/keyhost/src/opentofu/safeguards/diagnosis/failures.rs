@@ -97,7 +97,7 @@ fn group_by_reason(agent: &Agent) -> BTreeMap<Message, Occurrences> {
 /// Whether the user needs more than what `tofu` has already shown of an error.
 fn needs_repeating(agent: &Agent, activity: &Activity, error: &RequestError, module: &str) -> bool {
     // `tofu` quotes a refused key well, but buries a failed decryption in an error about locking.
-    let has_failed_decryption = activity.failure.is_some();
+    let has_failed_decryption = activity.decryption_failure.is_some();
     // A `keyhost team` command in `tofu`'s quotation works only in the module's directory.
     let has_misplaced_advice = error.may_suggest_team_command && module != ".";
 

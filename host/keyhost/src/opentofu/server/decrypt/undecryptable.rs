@@ -32,7 +32,7 @@ use crate::keys::team::error::TeamError;
 use crate::keys::team::file::KeyFile;
 use crate::keys::team::metadata::GenerationRef;
 use crate::opentofu::agent::journal::EventKind;
-use crate::opentofu::agent::protocol::Keys;
+use crate::opentofu::agent::protocol::DecryptionKeys;
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::server::request::ResolvedCall;
 use crate::opentofu::state_resolution::neighbour;
@@ -62,9 +62,9 @@ impl Undecryptable<'_> {
         let summary = message!("{config} cannot decrypt {}", kind_of_data(&call.target));
         let message = self.describe(summary.at(&module_suffix(unit)));
 
-        agent
-            .journal
-            .record(caller, |activity| activity.failure = Some(message.clone()));
+        agent.journal.record(caller, |activity| {
+            activity.decryption_failure = Some(message.clone())
+        });
         agent
             .journal
             .emit(caller, &call.target, EventKind::Failed(message.to_string()));
@@ -91,7 +91,7 @@ impl Undecryptable<'_> {
 
         let call = self.resolved.call;
         match &call.target {
-            _ if call.keys == Keys::Recovery => {
+            _ if call.keys == DecryptionKeys::Recovery => {
                 message.or_help(Some("use the private key of one of its recovery keys"))
             }
             // `tofu` never shows keyhost the metadata of its built-in key providers.
@@ -353,7 +353,7 @@ impl Undecryptable<'_> {
 
     /// Whether `--migrate-from parent` would try another key.
     fn could_try_parent(&self) -> bool {
-        self.excludes_parent && self.resolved.call.keys == Keys::Usual
+        self.excludes_parent && self.resolved.call.keys == DecryptionKeys::Usual
     }
 
     /// Like [`Self::other_team`], for the key file of a parent directory.

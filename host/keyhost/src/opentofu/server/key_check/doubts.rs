@@ -14,7 +14,7 @@
 //!   variables.
 //! - A *given* value is one that keyhost alone gets, as with `--var` or `var_files`.
 //! - A *rewrite* is a `rekey` or `keyhost state` that encrypts a state again.
-//! - A [`Tofu`] is *typed* if the user ran it. For keyhost's own commands, it instead stands for
+//! - A [`Tofu`] is usually one that the user ran. For keyhost's own commands, it instead stands for
 //!   the plain `tofu apply` that the user would run in the module.
 
 use std::path::{Path, PathBuf};
@@ -154,7 +154,7 @@ impl Doubts {
         let mut differences = comparison.differences(Some(tofu), addresses);
         // The user may set variables only for `plan`, with `TF_CLI_ARGS_plan`, and apply the
         // result.
-        if differences.is_empty() && !tofu.is_typed {
+        if differences.is_empty() && !tofu.is_run_by_user {
             let command = &comparison.usual_command("plan");
             differences = comparison.differences(Some(Tofu { command, ..tofu }), addresses);
         }
@@ -166,7 +166,7 @@ impl Doubts {
         for variable in comparison.shared_variables(tofu, addresses) {
             if variable.is_known() {
                 self.add_cause(DoubtKind::Override, variable.contradicted_given_value());
-            } else if tofu.is_typed {
+            } else if tofu.is_run_by_user {
                 self.add_cause(
                     DoubtKind::PossibleOverride,
                     variable.contradicted_given_value(),
@@ -177,7 +177,7 @@ impl Doubts {
         }
 
         // For a rewrite, `add_rewrite` examines the opaque blocks.
-        if tofu.is_typed {
+        if tofu.is_run_by_user {
             for (variable, block) in comparison.opaque_variables(tofu, addresses) {
                 self.add_opaque(comparison, tofu, &variable, &block);
             }
@@ -325,13 +325,13 @@ impl Doubts {
             let mut warning = self.summary().cause(&cause).cause(&format!(
                 "the state cannot confirm the key, because {block} may decrypt it with any value"
             ));
-            if !tofu.is_typed {
+            if !tofu.is_run_by_user {
                 warning = warning.help(format!(
                     "if every workspace and module that the command covers has the same value, add `--var {name}=VALUE`"
                 ));
             }
             self.add(DoubtKind::SuspectOpaqueValue, cause, warning);
-        } else if !tofu.is_typed {
+        } else if !tofu.is_run_by_user {
             // The value looks deliberate, but a rewrite gives it to every state that it covers.
             let warning = message!(
                 "{OTHER_ENVIRONMENT}",

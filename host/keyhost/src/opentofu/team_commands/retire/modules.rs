@@ -213,7 +213,7 @@ impl Retirement<'_> {
     fn check_declared_location(&self, module: &Module<'_>, affected: &[String]) -> Option<Gap> {
         // `module` has noted each workspace that had no state. With a `*` in the settings, only the
         // workspaces to which it applies can tell whether the settings are right.
-        let gap = module.take_empty_gap(&module.telling_workspaces(affected))?;
+        let gap = module.take_empty_gap(&module.workspaces_showing_location(affected))?;
         if gap.may_be_undeployed() {
             self.key.providers.user.warn_once(&gap.explain());
             return None;
