@@ -3,9 +3,9 @@
 //! For example, `keyhost status` may cover many modules, but a message about the workspace `live`
 //! of `app` should suggest `TF_WORKSPACE=live keyhost exec -- tofu -chdir=app …`.
 //!
-//! Start with [`current`](super::current), apply each builder at most once, and apply one that
-//! takes a [`Selector`] last. A selector holds what makes a `team` command use one *key file*, in
-//! which a team keeps its secret.
+//! A [`Selector`] holds what makes a `team` command use one *key file*, in which a team keeps its
+//! secret. Start with [`current`](super::current), and apply [`Advice::for_key_file`] last, because
+//! another builder could change the directory or workspace that it has chosen.
 //!
 //! A configuration is *named* if `--config` or `KEYHOST_CONFIG` gives its path, which is then in
 //! `global.config`. Otherwise keyhost searches for it, so reaching another one takes a `cd`.

@@ -63,8 +63,8 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
             None => Ok(()),
         },
     )?;
-    // A gap is evidence of a state that the scan missed. `visit` has printed them all, and kept as
-    // errors those that fail this purpose.
+    // A gap is evidence of a state that the scan missed. `visit` has already printed those that
+    // fail this purpose.
     report.errors.extend(gaps.errors);
     // Suggested commands repeat the variables that this one got from the environment. Leave out
     // those that no state uses, which is known only if every state was examined.
@@ -226,6 +226,7 @@ fn conclude_access(
     // The absence of findings is a proof only if every state matches its configuration, nothing was
     // missed, and no other key file reveals a secret.
     if !report.findings.is_empty() {
+        // The warnings about other key files are left for the repeated check.
         bail!(message!(
             "{} still has access",
             report.who,

@@ -256,7 +256,8 @@ impl Identities {
 
     /// After a search for `tags` that found nothing, whether the user may still have a matching
     /// key. Only if not can a caller conclude that the user is not a recipient. Unlike
-    /// [`Self::has_unusable_key`], this rules out a file that cannot have such a key.
+    /// [`Self::has_unusable_key`], this rules out a file that cannot have such a key. What [`sops`]
+    /// skips does not count either, because the user did not name it for keyhost.
     pub(super) fn has_unread_key(&self, tags: &[String]) -> bool {
         let sources = lock(&self.sources);
         let has_unread_source = sources.iter().any(|lazy| match &lazy.source {

@@ -82,6 +82,7 @@ impl Setup {
             (None, None) => Migration::None,
         };
         // `tofu` evaluates a method of the module itself, and may need secret variables for that.
+        // As the manual says, naming the method is enough, even if `has_moved` replaces it below.
         let keeps_environment = command.keep_env || migration.uses_module_method();
 
         let load = |inputs: Inputs| {

@@ -143,7 +143,7 @@ impl Findings {
         if let Some(message) = self.failure(global, command) {
             bail!(message);
         }
-        // Without `--check`, outdated states cause no error, so this help follows their listing.
+        // A plain `status` does not fail for outdated states, so this help follows their listing.
         if let Some(advice) = &self.outdated.instead_of_rekey {
             stderr::help(advice);
         }

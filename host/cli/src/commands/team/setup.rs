@@ -65,7 +65,7 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
     } else {
         global.clone()
     };
-    // `found` is missing only if there is no configuration at all.
+    // `found` is missing if the search found nothing, or the user named a file to be created.
     let config = if found.exists() {
         Some(global.load_config_without_state()?)
     } else {
@@ -118,7 +118,7 @@ fn configure_directory(
     }
     report += strict.report();
 
-    // Unlike `keyhost init`, this never leaves the directory using a parent's configuration.
+    // `own` has a key by this point, so it applies here instead of any parent's configuration.
     let used = own;
     report += &guard::install_chosen(global, own, used, &command.guards)?;
     // `--migrate-from parent` can use only a parent that keyhost's search finds.
