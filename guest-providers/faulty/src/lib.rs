@@ -6,6 +6,7 @@ pub mod helper;
 pub mod kms;
 pub mod kms_v2;
 pub mod lending;
+pub mod named_key;
 pub mod network;
 pub mod remote_lease;
 pub mod tuned;
