@@ -18,6 +18,7 @@ mod selector;
 mod setup;
 mod sharing;
 mod summary;
+mod var_files;
 mod verify;
 
 #[cfg(all(test, feature = "age"))]

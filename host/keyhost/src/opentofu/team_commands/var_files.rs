@@ -1,0 +1,109 @@
+//! Finds out whether a variable has another value for some states, before `keyhost team convert`
+//! gives them all one key file.
+//!
+//! A passphrase comes from a variable, and the `var_files` of a `states` block can set it for each
+//! environment, as with `env/dev.tfvars` and `env/prod.tfvars`. So the value in each such file is
+//! compared with the one that the command has.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use keyhost_config::Config;
+use keyhost_config::inputs::Inputs;
+use keyhost_config::lookup::relative;
+use keyhost_config::source::Source;
+use keyhost_config::states::{Declaration, States};
+use keyhost_config::syntax::Syntax;
+use keyhost_config::template::quote;
+
+use crate::error::Result;
+use crate::opentofu::defaults::CONFIG;
+use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::lookup::Lookup;
+use crate::opentofu::state_resolution::tree::Tree;
+use crate::paths::{canonical, directory_of};
+
+/// Whether one of the declared `var_files` gives a variable another value than it has in `config`.
+pub(super) fn is_overridden(config: &Config, variable: &str, text: &str) -> Result<bool> {
+    // A variable with a `command` or `file` ignores these files.
+    if config.variable_source(variable).is_some() {
+        return Ok(false);
+    }
+
+    let value = |config: &Config| config.read_variables().ok()?.remove(variable);
+    for file in declared_var_files(config, text)? {
+        let names = config.context().variables_in(&file)?;
+        if !names.iter().any(|name| name == variable) {
+            continue;
+        }
+
+        // A configuration that declares only this variable has no other source for it than the file.
+        let source = Source::new(
+            CONFIG.to_owned(),
+            format!("variable {} {{}}", quote(variable)),
+        );
+        let inputs = Inputs {
+            files: vec![file],
+            ..Inputs::default()
+        };
+        let other = Config::parse(source, Syntax::Hcl, config.directory(), &inputs)?;
+        if value(&other).is_none_or(|other| Some(other) != value(config)) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// The `var_files` of the states that `config` encrypts, whose source is `text`.
+fn declared_var_files(config: &Config, text: &str) -> Result<BTreeSet<PathBuf>> {
+    let source = Source::new(
+        CONFIG.to_owned(),
+        text.trim_start_matches('\u{feff}').to_owned(),
+    );
+    let states = States::parse(source, Syntax::Hcl, config.directory())?;
+    let top = canonical(config.directory());
+
+    let mut files = BTreeSet::new();
+    let mut add = |module: &Path, locations: Vec<Declaration>| {
+        let names = locations.iter().flat_map(|location| &location.var_files);
+        files.extend(names.map(|name| relative(&module.join(name))));
+    };
+
+    // A module that a block names counts even if this checkout lacks it.
+    for block in &states.modules {
+        if !block.is_pattern() && !block.var_files.is_empty() {
+            let module = top.join(&block.directory);
+            add(&module, states.locations(&block.directory, &module)?);
+        }
+    }
+
+    // Other modules get their files through a pattern, or from another `keyhost.hcl`. A file with
+    // another name must come from `--config`, and is then the only one that applies.
+    let finds_other_configs = config.file().is_some_and(|path| path.ends_with(CONFIG));
+    let lookup = Lookup::new(Environment::current(), config.file(), finds_other_configs);
+    for module in modules_below(&top) {
+        let nearest = lookup.state_config(&module, None).ok().flatten();
+        let has_own_key = nearest.is_some_and(|path| directory_of(&path) != top);
+        if !has_own_key {
+            add(&module, lookup.declared(&module)?.locations);
+        }
+    }
+    Ok(files)
+}
+
+/// The modules and Terragrunt units in and below `top`, without downloads and other repositories.
+/// Unlike the search for states, this includes excluded modules, whose states get the new key too.
+fn modules_below(top: &Path) -> Vec<PathBuf> {
+    let tree = Tree::read(top);
+    let hidden = tree.read_hidden();
+    let listings = || tree.listings.iter().chain(&hidden.listings);
+
+    let foreign: Vec<_> = listings()
+        .filter(|listing| listing.path != top && (listing.is_download() || listing.is_repository))
+        .collect();
+    listings()
+        .filter(|listing| listing.is_module() || listing.is_unit())
+        .map(|listing| listing.path.clone())
+        .filter(|path| !foreign.iter().any(|other| path.starts_with(&other.path)))
+        .collect()
+}
