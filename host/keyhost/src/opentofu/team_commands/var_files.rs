@@ -19,7 +19,7 @@ use keyhost_config::template::quote;
 use crate::error::Result;
 use crate::opentofu::defaults::CONFIG;
 use crate::opentofu::state_resolution::environment::Environment;
-use crate::opentofu::state_resolution::lookup::Lookup;
+use crate::opentofu::state_resolution::lookup::{Declared, Lookup};
 use crate::opentofu::state_resolution::tree::Tree;
 use crate::paths::{canonical, directory_of};
 
@@ -63,17 +63,14 @@ fn declared_var_files(config: &Config, text: &str) -> Result<BTreeSet<PathBuf>> 
     let states = States::parse(source, Syntax::Hcl, config.directory())?;
     let top = canonical(config.directory());
 
-    let mut files = BTreeSet::new();
-    let mut add = |module: &Path, locations: Vec<Declaration>| {
-        let names = locations.iter().flat_map(|location| &location.var_files);
-        files.extend(names.map(|name| relative(&module.join(name))));
-    };
-
     // A module that a block names counts even if this checkout lacks it.
+    let mut files = BTreeSet::new();
     for block in &states.modules {
         if !block.is_pattern() && !block.var_files.is_empty() {
             let module = top.join(&block.directory);
-            add(&module, states.locations(&block.directory, &module)?);
+            let locations = states.locations(&block.directory, &module)?;
+            let is_excluded = states.excludes(&block.directory);
+            files.extend(files_of_module(&module, &locations, is_excluded));
         }
     }
 
@@ -84,11 +81,35 @@ fn declared_var_files(config: &Config, text: &str) -> Result<BTreeSet<PathBuf>> 
     for module in modules_below(&top) {
         let nearest = lookup.state_config(&module, None).ok().flatten();
         let has_own_key = nearest.is_some_and(|path| directory_of(&path) != top);
-        if !has_own_key {
-            add(&module, lookup.declared(&module)?.locations);
+        if has_own_key {
+            continue;
         }
+
+        let Declared {
+            locations,
+            is_excluded,
+            ..
+        } = lookup.declared(&module)?;
+        files.extend(files_of_module(&module, &locations, is_excluded));
     }
     Ok(files)
+}
+
+/// The `var_files` of a module's `locations`, including those that should exist but do not.
+fn files_of_module(module: &Path, locations: &[Declaration], is_excluded: bool) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for location in locations {
+        // A label such as `module "svc/*"` also matches modules that never had these files, which
+        // the user then excludes.
+        let may_be_absent = is_excluded && location.is_pattern();
+        files.extend(paths(module, location).filter(|path| !may_be_absent || path.exists()));
+    }
+    files
+}
+
+fn paths(module: &Path, location: &Declaration) -> impl Iterator<Item = PathBuf> {
+    let names = location.var_files.iter();
+    names.map(|name| relative(&module.join(name)))
 }
 
 /// The modules and Terragrunt units in and below `top`, without downloads and other repositories.
