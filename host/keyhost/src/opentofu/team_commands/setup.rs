@@ -15,11 +15,11 @@ use keyhost_config::encryption_editor::EncryptionEditor;
 use keyhost_config::reference::Address;
 use keyhost_config::target::{NamedMethod, TargetName};
 use keyhost_native::Settings;
-use keyhost_secrets::message::{Explain, message};
+use keyhost_secrets::message::{Explain, Message, message};
 use serde_json::Value;
 
 use super::new_member::NewMember;
-use super::var_files::is_overridden;
+use super::var_files::overriding_file;
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::team::error::refused;
@@ -28,6 +28,7 @@ use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::survey::Survey;
 use crate::opentofu::state_resolution::tree::Listing;
+use crate::paths::shown;
 
 /// The attributes that select the user's credentials, not the key.
 const IDENTITY_ATTRIBUTES: [&str; 2] = ["identity", "identity_file"];
@@ -66,11 +67,10 @@ impl Setup {
             && provider.is_some()
             && config.has_varying_keys(&old.address)
         {
-            return Err(several_keys(&format!("keys of {}", old.address)));
+            return Err(refused(several_keys(&format!("keys of {}", old.address))));
         }
-        if !is_fixed(config, config.recovery_variables(), text)? {
-            return Err(several_keys("the `recovery` block"));
-        }
+        let variables = config.recovery_variables();
+        require_fixed(config, "the `recovery` block", variables, text)?;
         let members = provider.map(|address| initial_members(providers, address, text));
 
         let mut editor = EncryptionEditor::new(text);
@@ -248,53 +248,63 @@ fn refuse_varying(providers: &KeyProviders<'_>, address: &Address, text: &str) -
             continue;
         }
 
-        let may_differ = if !is_secret(name) {
-            true
-        } else if providers.blocks.derives_keys(address) {
-            // A passphrase has to come from a variable, so that alone does not show several keys.
-            !is_fixed(config, config.attribute_variables(address, name), text)?
-        } else {
-            // The secret is only a credential, such as a KMS token.
-            false
-        };
-        if may_differ {
-            return Err(several_keys(&format!("{name} of {address}")));
+        let subject = format!("{name} of {address}");
+        if !is_secret(name) {
+            return Err(refused(several_keys(&subject)));
+        }
+        // A passphrase has to come from a variable, so that alone does not show several keys. Any
+        // other secret is only a credential, such as a KMS token.
+        if providers.blocks.derives_keys(address) {
+            let variables = config.attribute_variables(address, name);
+            require_fixed(config, &subject, variables, text)?;
         }
     }
     Ok(())
 }
 
-/// Whether keyhost gives every state the same value for an expression that depends on `variables`.
-/// `None` means that it may also depend on the workspace, or on a variable that it does not name.
+/// Refuses `subject`, which depends on `variables`, unless keyhost gives it the same value for every
+/// state. `None` means that it may also depend on the workspace, or on a variable that it does not
+/// name.
 ///
 /// Only `var_files` count, because `--var` and the environment apply to all states of a command.
 /// This cannot detect separate commands that each pass another value.
-fn is_fixed(config: &Config, variables: Option<BTreeSet<String>>, text: &str) -> Result<bool> {
+fn require_fixed(
+    config: &Config,
+    subject: &str,
+    variables: Option<BTreeSet<String>>,
+    text: &str,
+) -> Result<()> {
     let Some(variables) = variables else {
-        return Ok(false);
+        return Err(refused(several_keys(subject)));
     };
 
     for variable in &variables {
         // Git often ignores a file with a passphrase, so a missing one may well have another value.
-        let is_overridden = is_overridden(config, variable, text).map_err(|error| {
+        let file = overriding_file(config, variable, text).map_err(|error| {
             refused(message!(
                 "cannot check whether var.{variable} is the same for all states",
                 cause = error.explain().without_help(),
                 help = "restore or correct the `var_files` that the `states` block declares"
             ))
         })?;
-        if is_overridden {
-            return Ok(false);
+
+        // The file may be only a template, such as an excluded `env/example.tfvars`.
+        if let Some(file) = file {
+            let help = format!(
+                "if no state uses {}, remove var.{variable} from that file",
+                shown(&file)
+            );
+            return Err(refused(several_keys(subject).help(help)));
         }
     }
-    Ok(true)
+    Ok(())
 }
 
-fn several_keys(subject: &str) -> crate::Error {
-    refused(message!(
+fn several_keys(subject: &str) -> Message {
+    message!(
         "{subject} depends on a variable or the workspace, so it may stand for several keys",
         help = "add a `key_provider \"team\"` block whose `file` varies in the same way, and run `keyhost team init` for each value; then make the old method the fallback"
-    ))
+    )
 }
 
 fn unused_method_name(providers: &KeyProviders<'_>, old: Option<&NamedMethod>) -> String {

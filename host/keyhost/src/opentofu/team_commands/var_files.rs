@@ -23,11 +23,15 @@ use crate::opentofu::state_resolution::lookup::{Declared, Lookup};
 use crate::opentofu::state_resolution::tree::Tree;
 use crate::paths::{canonical, directory_of};
 
-/// Whether one of the declared `var_files` gives a variable another value than it has in `config`.
-pub(super) fn is_overridden(config: &Config, variable: &str, text: &str) -> Result<bool> {
+/// The first of the declared `var_files` that gives a variable another value than it has in `config`.
+pub(super) fn overriding_file(
+    config: &Config,
+    variable: &str,
+    text: &str,
+) -> Result<Option<PathBuf>> {
     // A variable with a `command` or `file` ignores these files.
     if config.variable_source(variable).is_some() {
-        return Ok(false);
+        return Ok(None);
     }
 
     let value = |config: &Config| config.read_variables().ok()?.remove(variable);
@@ -43,15 +47,15 @@ pub(super) fn is_overridden(config: &Config, variable: &str, text: &str) -> Resu
             format!("variable {} {{}}", quote(variable)),
         );
         let inputs = Inputs {
-            files: vec![file],
+            files: vec![file.clone()],
             ..Inputs::default()
         };
         let other = Config::parse(source, Syntax::Hcl, config.directory(), &inputs)?;
         if value(&other).is_none_or(|other| Some(other) != value(config)) {
-            return Ok(true);
+            return Ok(Some(file));
         }
     }
-    Ok(false)
+    Ok(None)
 }
 
 /// The `var_files` of the states that `config` encrypts, whose source is `text`.
@@ -91,6 +95,25 @@ fn declared_var_files(config: &Config, text: &str) -> Result<BTreeSet<PathBuf>> 
             ..
         } = lookup.declared(&module)?;
         files.extend(files_of_module(&module, &locations, is_excluded));
+        files.extend(files_despite_exclusions(&lookup, &module)?);
+    }
+    Ok(files)
+}
+
+/// The existing `var_files` that a module would have without any `exclude`. Excluding
+/// `env/prod.tfvars` from `env/*.tfvars` hides its state from the search, but not from the new key.
+fn files_despite_exclusions(lookup: &Lookup, module: &Path) -> Result<Vec<PathBuf>> {
+    let mut files = Vec::new();
+    for config in lookup.candidates(module).into_iter().flatten() {
+        let Ok(directory) = module.strip_prefix(directory_of(&config)) else {
+            continue;
+        };
+
+        let mut without_exclusions = States::default();
+        without_exclusions.modules = States::read(&config)?.modules;
+        for location in without_exclusions.locations(directory, module)? {
+            files.extend(paths(module, &location).filter(|path| path.exists()));
+        }
     }
     Ok(files)
 }
