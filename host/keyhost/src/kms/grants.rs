@@ -126,8 +126,9 @@ pub(super) fn is_granted(grants: &[Service], required: &Service) -> bool {
 }
 
 /// The grants that may approve requests of the block that `required` names: those that are bound to
-/// its current attributes or, if there are none, the unbound ones. So once a block is bound, an
-/// upgrade cannot move it to the requests of an unbound grant, which may be another block's.
+/// its current attributes or, if there are none, the unbound ones. So while a block has a bound
+/// grant for those attributes, an upgrade cannot move it to the requests of an unbound grant, which
+/// may be another block's.
 fn eligible<'a>(grants: &'a [Service], required: &Service) -> Vec<&'a Service> {
     let name = required.block.as_deref().unwrap_or_default();
     let for_block = grants

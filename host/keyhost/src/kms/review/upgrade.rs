@@ -101,9 +101,9 @@ impl Upgrade {
         }
 
         // An older grant may record the block's `login` attribute, which can hold a password.
-        // keyhost withholds it from some components. Then `used` lacks it, and the
-        // grants must lose it before they are compared. `used` comes from the old release, so that
-        // one decides. Without it, `used` is empty, and every unbound grant is withdrawn.
+        // keyhost withholds it from some components. `used` then has a placeholder instead, which
+        // the grants need too before they are compared. `used` comes from the old release, so that
+        // one decides. If it is unavailable, `used` is empty, and every unbound grant is withdrawn.
         let without_login = old.unwrap_or(new).without_withheld(current);
         let (all, withdrawn) = grants::bind(&without_login, &used);
         upgrade.summary += &summary::withdrawn(&withdrawn);

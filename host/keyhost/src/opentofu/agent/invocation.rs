@@ -8,7 +8,9 @@
 //! writing are narrower:
 //!
 //! - [`Invocation::stores_data`] is for a check that should spare commands such as `init`.
-//! - [`Invocation::may_write`] and `changes_state` are guesses, which save work.
+//! - [`Invocation::may_write`] says whether a target needs what accompanies a write: copies of its
+//!   metadata, a backup, and the check of the module's own `encryption` block.
+//! - `changes_state` is a guess, which only affects what is prefetched.
 //!
 //! A *unit* is one state with its configuration.
 

@@ -158,7 +158,7 @@ pub(crate) enum DecryptionKeys {
 ///
 /// A wrapper such as Terragrunt passes one `TF_ENCRYPTION` to modules whose own configurations may
 /// be stricter. The agent refuses such a module if `tofu` would write its data unencrypted. If
-/// `tofu` would only read such data, it warns, or refuses under a team key or `enforced`.
+/// `tofu` would only read such data, the agent warns, or refuses under a team key or `enforced`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct AllowedPlaintext {
     /// Whether `tofu` reads unencrypted states.

@@ -116,7 +116,7 @@ fn may_have_other_keys(agent: &Agent, relative: &Session, unit: &Unit) -> bool {
 
     // The relative is the unit's own file. Its variant need not record a workspace, as that of the
     // starting configuration does not, so the one that is selected in its directory stands in. A
-    // wrong guess affects only the suggestion of `--migrate-from parent`.
+    // wrong guess affects only the explanation of a failed decryption.
     let config = relative.config();
     config.depends_on_workspace()
         && agent.environment().workspace(config.directory()) != unit.workspace

@@ -515,8 +515,8 @@ fn shorten(diagnostic: &str) -> String {
     process::quoted(&kept).to_string()
 }
 
-/// The outputs that were read so far, by their backend and workspace. Those identify the state, so
-/// units that depend on the same state share its outputs, whichever credentials they have.
+/// The outputs that were read so far, by their backend's settings and their workspace. Units that
+/// depend on the same state share its outputs, unless the backend lacks a required setting.
 #[derive(Default)]
 pub(crate) struct Outputs(Mutex<BTreeMap<String, Payload>>);
 

@@ -112,7 +112,7 @@ impl<'a> Writer<'a> {
     {
         let access = self.encryption.access;
         let migration = match target.name {
-            // A migration moves only states: the module's own, and the remote ones that it reads.
+            // A migration applies to the module's state and the remote states that it reads.
             TargetName::Plan => &Migration::None,
             _ => &self.encryption.migration,
         };
