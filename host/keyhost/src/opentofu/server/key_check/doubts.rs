@@ -4,8 +4,9 @@
 //! keyhost and `tofu` get their variables and environment separately. If `var.env` selects the key,
 //! `tofu apply -var env=prod` works on production while keyhost may still have the default, `dev`.
 //!
-//! This is the first step of the [key check](super), and it only collects. Nothing removes a doubt,
-//! and one variable can cause several. [`super::verdict`] decides what each means for the command.
+//! This is the first step of the [key check](super), and it only collects: [`Doubts::new`] starts a
+//! list, and the caller uses the `add_…` methods that suit its command. The list is sorted by kind,
+//! so their order matters only for the order of one kind's messages. Nothing removes a doubt.
 //!
 //! - An *opaque* block is an `external` program or a component with network access. Its service may
 //!   find the *master key*, which wraps the data key, from the ciphertext. Such a block can decrypt
@@ -13,34 +14,32 @@
 //! - A *location* is one set of backend settings. Its `var_files` give keyhost that state's
 //!   variables.
 //! - A *given* value is one that keyhost alone gets, as with `--var` or `var_files`.
-//! - A *rewrite* is a `rekey` or `keyhost state` that encrypts a state again.
+//! - A *rewrite* is a `rekey` or `keyhost state`. [`rewrite`] adds the doubts that only it has.
 //! - A [`Tofu`] is usually one that the user ran. For keyhost's own commands, it instead stands for
 //!   the plain `tofu apply` that the user would run in the module.
 
+mod rewrite;
+
 use std::path::{Path, PathBuf};
 
-use keyhost_config::Config;
 use keyhost_config::origin::Origin;
 use keyhost_config::reference::Address;
-use keyhost_config::target::TargetName;
 use keyhost_secrets::message::{Message, message};
 
 use crate::keys::key_provider::KeyProviders;
-use crate::keys::key_provider::selection::{
-    self, BAO_NAMESPACE, SELECT_BY_STATE, constant_variable_advice, is_secret, plain_variables,
-    writer,
-};
+use crate::keys::key_provider::selection::{self, BAO_NAMESPACE, plain_variables};
 use crate::keys::overridden::replaced_attribute;
 use crate::keys::team::branch::{self, Outdated};
 use crate::opentofu::agent::difference::{Comparison, SharedVariable, Tofu, effective};
 use crate::opentofu::runner::alias::is_same_key;
-use crate::opentofu::runner::module::Coverage;
 use crate::opentofu::state_resolution::passed_over::PassedOver;
 use crate::paths::module_name;
 
-const OTHER_ENVIRONMENT: &str = "this command may give a state another environment's key";
-
 /// The kinds of doubt, in the order in which they are reported.
+///
+/// Most cause a warning, which `strict` turns into a refusal, unless the state already has the key.
+/// Each has its exact rule in [`super::verdict`]. Give a new doubt a new kind, and the compiler
+/// asks for its rule there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum DoubtKind {
     /// The saved plan records other `var_files` than the initialized location has. The caller adds
@@ -64,14 +63,14 @@ pub(super) enum DoubtKind {
     UncheckedDefault,
     /// keyhost alone was given a value, and cannot see `tofu`'s.
     UncheckedValue,
-    /// Like `Override`, but `tofu`'s value is not certain. For example, it is from
-    /// `terraform.tfvars`, which the user's other commands may override.
+    /// Like `Override`, but `tofu`'s value is not certain. For example, `taint` takes it from
+    /// `terraform.tfvars`, which the user's `apply` may override.
     PossibleOverride,
     /// `tofu` could not say which key an AWS alias names.
     UncheckedAlias,
     /// A variable may have had another value when the plan was saved.
     PlannedValue,
-    /// `tofu` has other inputs, but keyhost's win, because the user chose them.
+    /// `tofu` has another value, but keyhost's wins: it is a given value, or `path.cwd`.
     Override,
     /// The checkout lacks a removal or a nearer key file that the remote's default branch has.
     OutdatedBranch,
@@ -85,7 +84,6 @@ pub(super) enum DoubtKind {
     UnkeptKey,
 }
 
-/// One reason why the key may be wrong.
 pub(super) struct Doubt {
     pub(super) kind: DoubtKind,
     /// What keyhost saw, with advice. A refusal can list several causes.
@@ -94,9 +92,7 @@ pub(super) struct Doubt {
     pub(super) warning: Message,
 }
 
-/// The doubts about the key of one module.
 pub(super) struct Doubts {
-    /// Sorted by kind.
     list: Vec<Doubt>,
     module: PathBuf,
     is_strict: bool,
@@ -151,87 +147,46 @@ impl Doubts {
         tofu: Tofu<'_>,
         addresses: &[Address],
     ) {
-        let mut differences = comparison.differences(Some(tofu), addresses);
-        // The user may set variables only for `plan`, with `TF_CLI_ARGS_plan`, and apply the
-        // result.
-        if differences.is_empty() && !tofu.is_run_by_user {
-            let command = &comparison.usual_command("plan");
-            differences = comparison.differences(Some(Tofu { command, ..tofu }), addresses);
-        }
-        self.add_differences(differences);
-
-        // These are the non-secret variables that the module declares too. `is_known` says whether
-        // the command shows `tofu`'s value, as `apply` does and `taint` does not. Each method of
-        // `variable` returns `None` unless its doubt applies.
+        let providers = comparison.providers;
+        self.add_differences(differences(comparison, tofu, addresses));
         for variable in comparison.shared_variables(tofu, addresses) {
-            if variable.is_known() {
-                self.add_cause(DoubtKind::Override, variable.contradicted_given_value());
-            } else if tofu.is_run_by_user {
-                self.add_cause(
-                    DoubtKind::PossibleOverride,
-                    variable.contradicted_given_value(),
-                );
-                self.add_cause(DoubtKind::UncheckedDefault, variable.unchecked_default());
-                self.add_cause(DoubtKind::UncheckedValue, variable.unchecked_value());
-            }
+            self.add_given_or_unseen(tofu, &variable);
         }
 
         // For a rewrite, `add_rewrite` examines the opaque blocks.
         if tofu.is_run_by_user {
             for (variable, block) in comparison.opaque_variables(tofu, addresses) {
-                self.add_opaque(comparison, tofu, &variable, &block);
+                if let Some(cause) = comparison.suspicion(&variable) {
+                    let warning = self.opaque_warning(&cause, &block);
+                    self.add(DoubtKind::SuspectOpaqueValue, cause, warning);
+                }
             }
         }
 
-        let providers = comparison.providers;
         self.add_aliases(comparison, tofu, addresses);
-        self.add_cause(
-            DoubtKind::PlannedValue,
-            planned_value(providers, tofu, addresses),
-        );
+        let if_plan_differs = planned_value(providers, tofu, addresses);
+        self.add_cause(DoubtKind::PlannedValue, if_plan_differs);
         self.add_cause(DoubtKind::Override, other_cwd(providers, &self.module));
     }
 
-    /// Call this before a rewrite, which gives the same values to every state that it covers. The
-    /// `variables` select the new key, and are not from this state's own `var_files`.
-    pub(super) fn add_rewrite(
-        &mut self,
-        comparison: &Comparison<'_>,
-        tofu: Tofu<'_>,
-        addresses: &[Address],
-        variables: &[&str],
-    ) {
-        let Some(first) = variables.first() else {
+    /// Adds what [`differences`] leaves out for a non-secret variable that the module declares too:
+    /// a given value that `tofu` contradicts, or a value of `tofu` that keyhost cannot see.
+    fn add_given_or_unseen(&mut self, tofu: Tofu<'_>, variable: &SharedVariable<'_>) {
+        let contradicted_given_value = variable.contradicted_given_value();
+        // The command shows `tofu`'s value, as `apply` does and `taint` does not.
+        if variable.is_known() {
+            self.add_cause(DoubtKind::Override, contradicted_given_value);
             return;
-        };
-        let warning = |name: &str| {
-            message!(
-                "{OTHER_ENVIRONMENT}",
-                cause = format!(
-                    "var.{name} selects the new key, and is not from that state's `var_files`"
-                ),
-                help = "{SELECT_BY_STATE}; {}",
-                constant_variable_advice(comparison.providers, name)
-            )
-        };
-
-        let mut opaque = comparison.opaque_variables(tofu, addresses);
-        opaque.retain(|(variable, _)| variables.contains(&variable.name));
-
-        // Any `var_files` that set one of these variables were declared for other workspaces, so
-        // the user has not chosen that value for this state.
-        let borrowed = opaque
-            .iter()
-            .find(|(variable, _)| variable.is_from_var_files);
-        if let Some((variable, _)) = borrowed {
-            self.add_warning(DoubtKind::BorrowedValue, Some(warning(variable.name)));
+        }
+        // For a rewrite, `add_rewrite` covers a value that cannot be compared.
+        if !tofu.is_run_by_user {
             return;
         }
 
-        self.add_warning(DoubtKind::SelectingVariable, Some(warning(first)));
-        for (variable, block) in opaque {
-            self.add_opaque(comparison, tofu, &variable, &block);
-        }
+        self.add_cause(DoubtKind::PossibleOverride, contradicted_given_value);
+        // If the command stores data, these report that keyhost has a default or a given value.
+        self.add_cause(DoubtKind::UncheckedDefault, variable.unchecked_default());
+        self.add_cause(DoubtKind::UncheckedValue, variable.unchecked_value());
     }
 
     /// Call this if the state moves to OpenTofu's own key providers, so that `tofu` encrypts with
@@ -248,37 +203,6 @@ impl Doubts {
                 "tofu has the key of the module and workspace in which `keyhost exec` started",
                 help = "run `keyhost rekey --migrate-to opentofu` instead"
             )]);
-        }
-    }
-
-    /// Call this before a rewrite of several states. A value that is right for only one of them
-    /// normally fails to decrypt the others. A recovery identity decrypts them all, and so hides
-    /// that mistake.
-    pub(super) fn add_recovery(&mut self, providers: &KeyProviders<'_>, coverage: Coverage) {
-        if !providers.has_recovery_identity() {
-            return;
-        }
-
-        let config = providers.config;
-        let address = writer(providers, &TargetName::State);
-        for name in selection::of(providers, address.as_slice()).variables {
-            let cause = if config.is_set_by_location(name) && coverage.has_other_workspaces {
-                format!("the `var_files` give var.{name} one value for all workspaces")
-            } else if is_given_secret(config, name)
-                && (coverage.has_other_workspaces || coverage.has_other_locations)
-            {
-                format!("var.{name} has one value for all states that the command covers")
-            } else {
-                continue;
-            };
-
-            let warning = message!(
-                "{OTHER_ENVIRONMENT}",
-                cause = cause,
-                cause = "with --recovery-identity, keyhost cannot tell which key each state has",
-                help = "if the states need different values, recover each with its own: give `rekey` one DIRECTORY and `--workspace NAME`"
-            );
-            self.add_warning(DoubtKind::SharedRecovery, Some(warning));
         }
     }
 
@@ -312,36 +236,11 @@ impl Doubts {
         self.add_warning(kind, Some(outdated.warning));
     }
 
-    /// Adds the doubt about a `variable` that may select the master key of the opaque `block`.
-    fn add_opaque(
-        &mut self,
-        comparison: &Comparison<'_>,
-        tofu: Tofu<'_>,
-        variable: &SharedVariable<'_>,
-        block: &Address,
-    ) {
-        let name = variable.name;
-        if let Some(cause) = comparison.suspicion(variable) {
-            let mut warning = self.summary().cause(&cause).cause(&format!(
-                "the state cannot confirm the key, because {block} may decrypt it with any value"
-            ));
-            if !tofu.is_run_by_user {
-                warning = warning.help(format!(
-                    "if every workspace and module that the command covers has the same value, add `--var {name}=VALUE`"
-                ));
-            }
-            self.add(DoubtKind::SuspectOpaqueValue, cause, warning);
-        } else if !tofu.is_run_by_user {
-            // The value looks deliberate, but a rewrite gives it to every state that it covers.
-            let warning = message!(
-                "{OTHER_ENVIRONMENT}",
-                cause = format!(
-                    "var.{name} may select the master key of {block}, which keyhost cannot compare"
-                ),
-                help = "{SELECT_BY_STATE}"
-            );
-            self.add_warning(DoubtKind::ExplicitOpaqueValue, Some(warning));
-        }
+    /// The warning for a suspect value that may select the master key of the opaque `block`.
+    fn opaque_warning(&self, cause: &Message, block: &Address) -> Message {
+        self.summary().cause(cause).cause(&format!(
+            "the state cannot confirm the key, because {block} may decrypt it with any value"
+        ))
     }
 
     /// Asks `tofu` whether each AWS KMS alias names the same key as it does for keyhost. An alias
@@ -413,20 +312,20 @@ impl Doubts {
     }
 }
 
-/// Whether a secret comes from the command, and not from its own source or the state's `var_files`.
-fn is_given_secret(config: &Config, name: &str) -> bool {
-    if config.variable_source(name).is_some() {
-        let secrets = config.key_secrets_of(|_| true).unwrap_or_default();
-        return secrets
-            .iter()
-            .any(|secret| secret.variable == name && secret.is_given);
+/// The inputs in which keyhost and `tofu` disagree, apart from given values.
+fn differences(comparison: &Comparison<'_>, tofu: Tofu<'_>, addresses: &[Address]) -> Vec<Message> {
+    let found = comparison.differences(Some(tofu), addresses);
+    if tofu.is_run_by_user || !found.is_empty() {
+        return found;
     }
 
-    is_secret(config, name) && !config.is_set_by_location(name)
+    // The user may set variables only for `plan`, with `TF_CLI_ARGS_plan`, and apply the result.
+    let command = &comparison.usual_command("plan");
+    comparison.differences(Some(Tofu { command, ..tofu }), addresses)
 }
 
-/// The cause to report if the saved plan turns out to have other readers. `None` unless the command
-/// applies a plan, and a variable that is not from `var_files` selects the key.
+/// For a command that applies a saved plan, if a variable that is not from `var_files` selects the
+/// key. The verdict shows this message only after it has found that the plan has other readers.
 fn planned_value(
     providers: &KeyProviders<'_>,
     tofu: Tofu<'_>,

@@ -1,17 +1,16 @@
 //! The [key check](super) for keyhost's own commands: `rekey`, `status` and `keyhost state`.
 //!
-//! These commands can give a state the wrong key in two ways. keyhost's variables may differ from
-//! those of the user's `tofu` commands, which could then no longer read the state. Or one value may
-//! reach states that need different ones: `rekey --var env=prod` gives production's key to every
-//! workspace that it covers.
+//! These commands can give a state the wrong key in four ways, each with its method of [`Doubts`]:
 //!
-//! Each entry point takes the same steps:
+//! - `add_inputs`: keyhost's variables differ from those of a plain `tofu apply` in the module,
+//!   which could then no longer read the state.
+//! - `add_rewrite`: one value reaches states that need different ones. `rekey --var env=prod` gives
+//!   production's key to every workspace that it covers.
+//! - `add_recovery`: a recovery identity decrypts several states, and so hides such a mistake.
+//! - `add_outdated`: the Git checkout lacks a change of the team key, such as a member's removal.
 //!
-//! 1. It builds a [`Comparison`] with a plain `tofu apply` in the module, as the user ran no
-//!    `tofu`.
-//! 2. It collects the [`Doubts`], which are the reasons why the key may be wrong.
-//! 3. A [`Case`] weighs them against the [`Proof`], which is what the existing state shows about
-//!    the key, and returns warnings or a refusal. These commands have already read the state.
+//! A [`Case`] weighs the doubts against the [`Proof`], which is what the existing state shows about
+//! the key, and returns warnings or a refusal.
 //!
 //! An *opaque* block is a program or service that may decrypt a state whichever key the block
 //! names. No state can show that its variables are right.
@@ -37,11 +36,10 @@ use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::program;
 use crate::opentofu::state_resolution::state_paths::StatePaths;
 
-/// The metadata of a state file before and after a rewrite. `None` unless the method that encrypts
-/// has also decrypted the old file.
-type Rotation<'a> = Option<(&'a StoredMetadata, &'a StoredMetadata)>;
+/// The old and the new metadata of a state file that one method has decrypted and encrypted again.
+/// A file that was unencrypted, or that a fallback decrypted, has no rotation.
+type Rotation<'a> = (&'a StoredMetadata, &'a StoredMetadata);
 
-/// Whether a rekey writes.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Run {
     Real,
@@ -76,11 +74,11 @@ pub(crate) fn check_rekey(
         doubts.add_rewrite(&comparison, tofu, &addresses, &variables);
         doubts.add_recovery(providers, module.coverage);
     }
-    // The checkout may lack a change to the team, such as the removal of a member.
-    doubts.add_branch(providers, &addresses);
+    doubts.add_outdated(branch::outdated(providers, &addresses, site.source()));
 
     // A key that the state does not get needs no proof, so it counts as confirmed.
     let proof = proof.unwrap_or(Proof::Confirms);
+    // In an export, `tofu` gets the new key itself, so the state cannot excuse other inputs.
     let command = Command {
         is_export: module.runner.migration == Migration::To(OtherMethod::OpenTofu),
         ..Action::Rewrites.into()
@@ -92,7 +90,8 @@ pub(crate) fn check_rekey(
 }
 
 /// For `status`: warns if the user's own commands in this module would select another key. Returns
-/// a variable through which a rekey could give the state another environment's key.
+/// a variable through which a rekey could give the state another environment's key, so that
+/// `status` can qualify its advice to rekey.
 pub(crate) fn review_inputs<'a>(
     module: &Module<'_>,
     providers: &KeyProviders<'a>,
@@ -113,8 +112,8 @@ pub(crate) fn review_inputs<'a>(
         agent.warn_about_key(&warning);
     }
 
-    // If a rekey would change the key, any selecting variable may be the reason. Otherwise only one
-    // of an opaque block is in doubt, because it could change the key without keyhost noticing.
+    // If the state lacks the configured key or readers, any selecting variable may be the reason.
+    // Otherwise only one of an opaque block is in doubt, because keyhost cannot see its effect.
     let changes_key = proof != Proof::Absent && !proof.fits_key();
     let opaque = comparison.opaque_variables(tofu, &addresses);
     let is_opaque = |name: &str| opaque.iter().any(|(variable, _)| variable.name == name);
@@ -141,18 +140,18 @@ fn selecting_variables<'a>(
 ) -> Vec<&'a str> {
     let listed = &module.location.workspaces;
     let has_own_var_files = listed.is_empty() || listed.iter().any(|name| name == workspace);
-    if has_own_var_files {
-        // This leaves out the variables that the `var_files` set.
-        return selection::command_variables(providers).collect();
-    }
 
-    // The `var_files` were declared for other workspaces, so their variables count too.
     let address = writer(providers, &TargetName::State);
-    selection::plain_variables(providers, address.as_slice())
+    let mut variables = selection::plain_variables(providers, address.as_slice());
+    if has_own_var_files {
+        variables.retain(|name| !providers.config.is_set_by_location(name));
+    }
+    variables
 }
 
 impl KeyProviders<'_> {
-    /// Checks that these providers may encrypt a state file of `module`.
+    /// Checks that these providers may encrypt a single state file of `module`. keyhost itself uses
+    /// [`Self::check_state_file`] instead.
     ///
     /// # Errors
     /// If `tofu` would select another key there.
@@ -161,28 +160,25 @@ impl KeyProviders<'_> {
         self.check_rotation_in(module, None)
     }
 
-    /// Like [`Self::check_inputs_in`]. If the method that encrypts has decrypted the file,
-    /// `metadata` is that of the old envelope and of the new one.
+    /// Like [`Self::check_inputs_in`], with the file's old and new metadata if it has a `rotation`.
     #[doc(hidden)]
-    pub fn check_rotation_in(&self, module: &Path, metadata: Rotation<'_>) -> Result<()> {
+    pub fn check_rotation_in(&self, module: &Path, rotation: Option<Rotation<'_>>) -> Result<()> {
         let variables: Vec<_> = selection::command_variables(self).collect();
         let doubts = self.file_doubts(&Environment::current(), module, &variables, false);
-        self.check_file(doubts, metadata)
+        self.check_file(doubts, rotation)
     }
 
-    /// Like [`Self::check_rotation_in`], for one of the files that `keyhost state` rewrites. A file
-    /// that belongs to none of the modules in `states` passes.
-    ///
-    /// `is_named` says whether the user has named the configuration, as with `--config`. Only the
-    /// variables of opaque blocks are then compared with `tofu`'s.
+    /// Checks one of the files that `keyhost state` rewrites. `is_named` says whether the user has
+    /// named the configuration, as with `--config`, which then applies to every file.
     #[doc(hidden)]
     pub fn check_state_file(
         &self,
         states: &StatePaths,
         file: &Path,
         is_named: bool,
-        metadata: Rotation<'_>,
+        rotation: Option<Rotation<'_>>,
     ) -> Result<()> {
+        // A file that is no module's state has no `tofu` to compare with.
         let Some(module) = states.module_of(file) else {
             return Ok(());
         };
@@ -198,10 +194,9 @@ impl KeyProviders<'_> {
             has_other_workspaces: states.has_several_files,
         };
         doubts.add_recovery(self, coverage);
-        self.check_file(doubts, metadata)
+        self.check_file(doubts, rotation)
     }
 
-    /// The doubts about encrypting one state file of `module`.
     fn file_doubts(
         &self,
         environment: &Environment,
@@ -219,24 +214,23 @@ impl KeyProviders<'_> {
             doubts.add_inputs(&comparison, tofu, &addresses);
         }
         doubts.add_rewrite(&comparison, tofu, &addresses, selecting_variables);
-        // The remote's default branch may have given the module a nearer key file or configuration.
+        // This looks only for a nearer key file or configuration on the remote's default branch.
+        // Unlike `branch::outdated`, it runs Git once for all files of a module.
         for address in &addresses {
             doubts.add_outdated(branch::nearer_file(self, address, module));
         }
         doubts
     }
 
-    /// Warns or refuses, according to the `doubts` and to what the old file shows about the key.
-    fn check_file(&self, doubts: Doubts, metadata: Rotation<'_>) -> Result<()> {
-        let prove = || match metadata {
+    fn check_file(&self, doubts: Doubts, rotation: Option<Rotation<'_>>) -> Result<()> {
+        let prove = || match rotation {
             Some((old, new)) => {
                 // `tofu` wraps an external provider's metadata in an entry of its own.
                 let (old, _) = unwrap(old.clone());
                 let (new, _) = unwrap(new.clone());
                 Proof::for_write(self, &access_changes(&old, &new)).into()
             }
-            // The file gets its first key, or another one. Either way it exists, and this key does
-            // not decrypt it.
+            // The file exists, and this key did not decrypt it.
             None => Proof::Unreadable.into(),
         };
 

@@ -9,7 +9,7 @@
 //! decrypt it) and its KMS encryption context. Decrypting is weaker evidence in three cases:
 //!
 //! - The state is empty. `init` may have created it with the variables' defaults.
-//! - A recovery identity is in use, which may decrypt the states of every environment.
+//! - A write uses a recovery identity, which may decrypt the states of every environment.
 //! - The block is *opaque*: a program or service that may find the master key from the ciphertext.
 //!   It can then decrypt production's state while the block names the development key.
 
@@ -145,7 +145,7 @@ enum PulledState {
     Garbled,
     Missing,
     /// The state is unencrypted or has another key, or the key is unavailable.
-    Failed,
+    NotDecrypted,
 }
 
 /// The parts of a state that an apply fills.
@@ -247,12 +247,11 @@ pub(super) fn of_state(
                 help = "if tofu is a wrapper, set KEYHOST_TOFU to the real program"
             ))),
             PulledState::Missing => Ok(Proof::Absent.because(lacks_key)),
-            PulledState::Failed => Ok(Proof::Unreadable.because(lacks_key)),
+            PulledState::NotDecrypted => Ok(Proof::Unreadable.because(lacks_key)),
         })
         .unwrap_or_else(|error| Proof::Unreadable.because(error.explain()))
 }
 
-/// What a state that the key has decrypted shows, given its contents and its `stored` metadata.
 fn of_decrypted_state(
     agent: &Agent,
     unit: &Unit,
@@ -270,6 +269,7 @@ fn of_decrypted_state(
     {
         let changes = access_changes(stored, &agent.encryption_key(&session, &address)?.metadata);
         let proof = Proof::for_write(providers, &changes);
+        // The proof is `Recovered` or `OtherReaders`. This cause applies to both.
         if providers.has_recovery_identity() {
             return Ok(proof.because(message!(
                 "with --recovery-identity, keyhost cannot tell which key the state of the workspace {workspace} has"
@@ -286,11 +286,11 @@ fn of_decrypted_state(
 
     // `init` and `workspace new` can create an empty state, and rarely get the variables. Its key
     // may thus be the wrong one, which matters if the command fills the state or plans to.
-    let only_removes = matches!(
+    let adds_nothing = matches!(
         command.words()[..],
         ["destroy" | "force-unlock", ..] | ["state", "rm", ..]
     );
-    let may_fill_state = command.plans_or_writes() && !only_removes;
+    let may_fill_state = command.plans_or_writes() && !adds_nothing;
     let is_empty = state.resources.is_empty() && state.outputs.is_empty();
     if is_empty && may_fill_state {
         return Ok(Proof::Empty.because(message!(
@@ -302,7 +302,8 @@ fn of_decrypted_state(
 }
 
 /// Runs `tofu state pull` with the `environment` of the calling `tofu`, which has the backend's
-/// credentials.
+/// credentials. The nested `tofu` has read-only access, so it requests no key to write with, and
+/// does not start the key check again.
 fn read_with_own_key(
     agent: &Agent,
     unit: &Unit,
@@ -366,7 +367,7 @@ fn read_with_own_key(
     let reached_state =
         read.process.succeeded || read.reached_agent() || read.has_unencrypted_state();
     if reached_state {
-        return Ok(PulledState::Failed);
+        return Ok(PulledState::NotDecrypted);
     }
     Err(read.error("tofu failed to read the state").into())
 }

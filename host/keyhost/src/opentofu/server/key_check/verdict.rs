@@ -9,9 +9,10 @@
 //! - A write *may change the readers* if the data decrypts, but has other readers or was decrypted
 //!   with a recovery identity at hand. `tofu` can read it, so it would go on to re-encrypt it.
 //!
-//! In general, data that fits settles a doubt. One that remains causes a warning, which the
-//! `strict` setting turns into a refusal if the command writes. [`verdict`] has the exact rules,
-//! and must agree with the tables in `docs/reference/key-decisions.md`.
+//! The usual verdict is a warning, which the `strict` setting turns into a refusal if the command
+//! writes. Data that fits settles most doubts about a value that keyhost cannot see. It does not
+//! silence a value that is known to differ. The rules must agree with the tables in
+//! `docs/reference/key-decisions.md`.
 
 use keyhost_secrets::message::Message;
 
@@ -20,11 +21,9 @@ use super::proof::{Evidence, Proof};
 use crate::error::{Result, UnitError, strictly};
 use Verdict::{Allow, Refuse, Warn};
 
-/// What a command does with the key.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Action {
-    /// `tofu` at most creates an empty state. Commands such as `init` and `output` rarely get the
-    /// variables, even in a correct setup.
+    /// `tofu` at most creates an empty state, as with `init` or `output`.
     Opens,
     /// `tofu` shows what it would write.
     Plans,
@@ -36,7 +35,6 @@ pub(super) enum Action {
     Reports,
 }
 
-/// The command whose key is in question.
 #[derive(Clone, Copy)]
 pub(super) struct Command {
     pub(super) action: Action,
@@ -76,7 +74,7 @@ enum Ground {
     Location,
     /// The saved plan has other readers.
     Plan,
-    /// The state leaves keyhost, so it cannot show that the key is right.
+    /// The state moves to OpenTofu's own key provider, and the inputs differ.
     Export,
     /// The state does not fit the key.
     State,
@@ -86,8 +84,6 @@ enum Ground {
 }
 
 /// What one kind of doubt means for a command, given what its `state` and saved `plan` show.
-///
-/// For each kind, the first arm that matches applies, so its exceptions precede its general rule.
 #[deny(clippy::wildcard_enum_match_arm)]
 fn verdict(
     kind: DoubtKind,
@@ -96,130 +92,183 @@ fn verdict(
     state: Proof,
     plan: Proof,
 ) -> Verdict {
-    let action = command.action;
-    let is_rewrite = action == Action::Rewrites;
-    let warn_unless_opening = if action == Action::Opens { Allow } else { Warn };
-    let is_strict_write = is_strict && (action == Action::Writes || is_rewrite);
-    let warn_or_refuse = if is_strict_write {
-        Refuse(Ground::Strict)
-    } else {
-        warn_unless_opening
+    let facts = Facts {
+        command,
+        is_strict,
+        state,
+        plan,
     };
-    let state_or_plan_fits = state.fits_key() || plan.fits_key();
-    let creates_state =
-        command.creates_workspace || (command.creates_missing_state && state == Proof::Absent);
 
     match kind {
+        DoubtKind::Difference => facts.unintended_difference(),
+        // The values differ, but the user gave keyhost its own on purpose, as with `--var`.
+        DoubtKind::Override => facts.warn_or_refuse(),
+        DoubtKind::PossibleOverride => facts.possible_override(),
+        DoubtKind::UncheckedValue => facts.unchecked_value(),
+        DoubtKind::UncheckedDefault => facts.unchecked_default(),
+        DoubtKind::ReplacedAttribute => facts.replaced_attribute(),
+
         // The plan was saved with other `var_files`, so `tofu` may apply it to another backend than
         // the one whose key keyhost selected. Only a plan that confirms the key rules that out.
         DoubtKind::OtherLocation if plan == Proof::Confirms => Allow,
         DoubtKind::OtherLocation => Refuse(Ground::Location),
 
-        // `tofu` has another value, as with `-var`, and the user has not asked keyhost to differ.
-        // Even without `strict`, keyhost then writes only a state that already has its key.
-        DoubtKind::Difference if command.is_export => Refuse(Ground::Export),
-        DoubtKind::Difference if state.fits_key() || action == Action::Reports => {
-            warn_unless_opening
-        }
-        DoubtKind::Difference => Refuse(Ground::State),
-
-        // The values differ too, but the user gave keyhost its own on purpose, as with `--var`.
-        DoubtKind::Override => warn_or_refuse,
-
-        // The same, but `tofu`'s value is uncertain, so the data can settle it.
-        DoubtKind::PossibleOverride if state == Proof::Confirms || plan == Proof::Confirms => Allow,
-        DoubtKind::PossibleOverride if state_or_plan_fits => warn_unless_opening,
-        DoubtKind::PossibleOverride => warn_or_refuse,
-
-        // The user gave keyhost a value, and the command does not show `tofu`'s, as with `taint`.
-        // This doubt arises only for commands that store data, and never causes a warning.
-        DoubtKind::UncheckedValue
-            if is_strict && !state_or_plan_fits && state.may_change_readers() =>
-        {
-            Refuse(Ground::StateAndStrict)
-        }
-        DoubtKind::UncheckedValue => Allow,
-
         // A variable may have changed since the plan was saved. Other readers are the sign of that.
-        DoubtKind::PlannedValue if plan == Proof::OtherReaders => warn_or_refuse,
+        DoubtKind::PlannedValue if plan == Proof::OtherReaders => facts.warn_or_refuse(),
         DoubtKind::PlannedValue => Allow,
 
-        // keyhost uses a default, and the command does not show `tofu`'s value. A mere default must
-        // not change the readers through a saved plan, or through an edit such as `taint`.
-        DoubtKind::UncheckedDefault if plan == Proof::OtherReaders => Refuse(Ground::Plan),
-        DoubtKind::UncheckedDefault if state_or_plan_fits => Allow,
-        DoubtKind::UncheckedDefault if command.only_edits && state.may_change_readers() => {
-            Refuse(Ground::State)
-        }
-        DoubtKind::UncheckedDefault => warn_or_refuse,
-
         // An AWS alias may name another account's key for `tofu`.
-        DoubtKind::UncheckedAlias if state.fits_key() || action == Action::Reports => Allow,
-        DoubtKind::UncheckedAlias => warn_or_refuse,
+        DoubtKind::UncheckedAlias if state.fits_key() || command.action == Action::Reports => Allow,
+        DoubtKind::UncheckedAlias => facts.warn_or_refuse(),
 
-        // The command does not use a configuration or key file that is nearer to the module.
+        // The command does not use a configuration or key file that is nearer to the module. If
+        // that file lacks the opaque block in use, a state that merely fits may belong to either.
         DoubtKind::PassedOver if state.fits_key() => Allow,
-        // An opaque block counts as confirmed only in a migration to a method that does not use it.
         DoubtKind::PassedOverOpaque if state == Proof::Confirms => Allow,
-        DoubtKind::PassedOver | DoubtKind::PassedOverOpaque
-            if state == Proof::Absent && action == Action::Reports =>
-        {
-            Allow
-        }
-        // A new, empty state could get the wrong key, so even `init` warns. A workspace whose state
-        // fits exists already, and is only selected.
-        DoubtKind::PassedOver | DoubtKind::PassedOverOpaque
-            if creates_state && !state.fits_key() =>
-        {
-            if is_strict {
-                Refuse(Ground::Strict)
-            } else {
-                Warn
-            }
-        }
-        DoubtKind::PassedOver | DoubtKind::PassedOverOpaque => warn_or_refuse,
+        DoubtKind::PassedOver | DoubtKind::PassedOverOpaque => facts.passed_over(),
 
-        // A rewrite gives one value to all of its states. A borrowed value is from another
-        // workspace's `var_files` and selects the key of an opaque block, so no state settles it.
+        // `rekey --var env=prod` gives that value to all of its states, whichever they had before.
         DoubtKind::SelectingVariable if state.fits_key() => Allow,
-        DoubtKind::SelectingVariable | DoubtKind::BorrowedValue => warn_or_refuse,
+        DoubtKind::SelectingVariable => facts.warn_or_refuse(),
+        // An opaque block gets its value from another workspace's `var_files`. The state fits even
+        // if that value is wrong.
+        DoubtKind::BorrowedValue => facts.warn_or_refuse(),
 
-        // A variable may select the master key of an opaque block. These doubts are about a change
-        // that keyhost cannot see. `SelectingVariable` covers a rewrite that visibly changes the
-        // key.
+        // A variable may select the master key of an opaque block, which keyhost would not notice.
+        // A rewrite always gets `SelectingVariable` too, and that reports a visible change of key.
         DoubtKind::SuspectOpaqueValue | DoubtKind::ExplicitOpaqueValue
-            if is_rewrite && !state.fits_key() =>
+            if command.action == Action::Rewrites && !state.fits_key() =>
         {
             Allow
         }
-        DoubtKind::SuspectOpaqueValue if action == Action::Plans => Allow,
-        DoubtKind::SuspectOpaqueValue => warn_or_refuse,
-        // The user passed the value explicitly. If `strict` refused that, such a state could never
-        // be rekeyed.
-        DoubtKind::ExplicitOpaqueValue => warn_unless_opening,
+        DoubtKind::SuspectOpaqueValue if command.action == Action::Plans => Allow,
+        DoubtKind::SuspectOpaqueValue => facts.warn_or_refuse(),
+        // If `strict` refused an explicit value, such a state could never be rekeyed.
+        DoubtKind::ExplicitOpaqueValue => facts.warn(),
 
-        // Several states are recovered with one value. A correct recovery looks the same.
-        DoubtKind::SharedRecovery => warn_unless_opening,
+        // `--recovery-identity` decrypts several states, and all get one value, such as one
+        // passphrase. They may have had different ones, but a correct recovery looks the same.
+        DoubtKind::SharedRecovery => facts.warn(),
 
-        // With `-lock=false`, `tofu` may skip a write, but only if the key changes while it runs.
-        DoubtKind::UnkeptKey => warn_unless_opening,
+        // With `-lock=false` and no agent, `tofu` may fail to save a local state. But that happens
+        // only if the key changes while it runs, as after `git switch`.
+        DoubtKind::UnkeptKey => facts.warn(),
 
         // The checkout lacks a change such as a member's removal, so a state that fits proves
         // nothing.
-        DoubtKind::OutdatedBranch => warn_or_refuse,
-        DoubtKind::PossiblyOutdatedBranch => warn_unless_opening,
-
-        // `TF_ENCRYPTION` replaces an attribute that selects the key.
-        DoubtKind::ReplacedAttribute if state == Proof::Confirms => Allow,
-        DoubtKind::ReplacedAttribute if is_strict_write || is_strict && creates_state => {
-            Refuse(Ground::Strict)
-        }
-        // Loading the configuration has already caused a warning.
-        DoubtKind::ReplacedAttribute => Allow,
+        DoubtKind::OutdatedBranch => facts.warn_or_refuse(),
+        DoubtKind::PossiblyOutdatedBranch => facts.warn(),
     }
 }
 
-/// A command, the doubts about its key, and what its saved plan shows.
+struct Facts {
+    command: Command,
+    is_strict: bool,
+    state: Proof,
+    plan: Proof,
+}
+
+impl Facts {
+    /// `tofu` has another value, as with `-var`, and the user has not asked keyhost to differ. Even
+    /// without `strict`, the state must then have the key already, so `init` cannot create one.
+    fn unintended_difference(&self) -> Verdict {
+        if self.command.is_export {
+            // `tofu` gets the new key itself, so it does not help that the state fits keyhost's.
+            Refuse(Ground::Export)
+        } else if self.state.fits_key() || self.command.action == Action::Reports {
+            self.warn()
+        } else {
+            Refuse(Ground::State)
+        }
+    }
+
+    /// The user gave keyhost a value, and `tofu`'s only may differ. So the data can settle it.
+    fn possible_override(&self) -> Verdict {
+        if self.state == Proof::Confirms || self.plan == Proof::Confirms {
+            Allow
+        } else if self.state.fits_key() || self.plan.fits_key() {
+            self.warn()
+        } else {
+            self.warn_or_refuse()
+        }
+    }
+
+    /// The user gave keyhost a value, and a command such as `taint` stores data without showing
+    /// `tofu`'s. keyhost trusts the user, but `strict` does not let that change the readers.
+    fn unchecked_value(&self) -> Verdict {
+        if self.is_strict && self.state.may_change_readers() && !self.plan.fits_key() {
+            Refuse(Ground::StateAndStrict)
+        } else {
+            Allow
+        }
+    }
+
+    /// keyhost uses a default, and the command does not show `tofu`'s value. A mere default must
+    /// not change the readers through a saved plan, or through an edit such as `taint`.
+    fn unchecked_default(&self) -> Verdict {
+        if self.plan == Proof::OtherReaders {
+            Refuse(Ground::Plan)
+        } else if self.state.fits_key() || self.plan.fits_key() {
+            Allow
+        } else if self.command.only_edits && self.state.may_change_readers() {
+            Refuse(Ground::State)
+        } else {
+            self.warn_or_refuse()
+        }
+    }
+
+    /// `TF_ENCRYPTION` replaces an attribute that selects the key. Loading the configuration has
+    /// already caused a warning.
+    fn replaced_attribute(&self) -> Verdict {
+        let encrypts = self.writes() || self.creates_state();
+        if self.is_strict && encrypts && self.state != Proof::Confirms {
+            Refuse(Ground::Strict)
+        } else {
+            Allow
+        }
+    }
+
+    /// The command passes over a nearer file, and the state has not settled that.
+    fn passed_over(&self) -> Verdict {
+        if self.state == Proof::Absent && self.command.action == Action::Reports {
+            return Allow;
+        }
+
+        // A new, empty state could get the wrong key, so even `init` warns. A workspace whose state
+        // fits exists already, and is only selected.
+        let is_new_state = self.creates_state() && !self.state.fits_key();
+        match (is_new_state, self.is_strict) {
+            (true, true) => Refuse(Ground::Strict),
+            (true, false) => Warn,
+            (false, _) => self.warn_or_refuse(),
+        }
+    }
+
+    fn warn_or_refuse(&self) -> Verdict {
+        if self.is_strict && self.writes() {
+            return Refuse(Ground::Strict);
+        }
+        self.warn()
+    }
+
+    /// Exempts commands such as `init`, which rarely get the variables even in a correct setup.
+    fn warn(&self) -> Verdict {
+        if self.command.action == Action::Opens {
+            return Allow;
+        }
+        Warn
+    }
+
+    fn writes(&self) -> bool {
+        matches!(self.command.action, Action::Writes | Action::Rewrites)
+    }
+
+    fn creates_state(&self) -> bool {
+        self.command.creates_workspace
+            || (self.command.creates_missing_state && self.state == Proof::Absent)
+    }
+}
+
 pub(super) struct Case {
     doubts: Doubts,
     command: Command,
