@@ -11,6 +11,7 @@ pub(super) mod checks;
 pub(super) mod decrypt;
 pub(super) mod key_check;
 
+mod call;
 mod callback;
 mod plan_location;
 mod provide;

@@ -22,7 +22,7 @@ use keyhost_secrets::secret::KeyPair;
 use serde::Deserialize;
 use zeroize::Zeroizing;
 
-use super::request::{call_directly, explain_outdated};
+use super::call::{call_directly, explain_outdated};
 use crate::error::{Result, failure, plain_failure};
 use crate::keys::external_key_provider::{self, read_request};
 use crate::keys::key_provider::metadata::StoredMetadata;

@@ -10,7 +10,7 @@
 //! 4. [`check_backend`]: the backend gets the state unencrypted.
 //! 5. [`check_own_block`]: the module's own `encryption` block could no longer read the state.
 //!
-//! `request` runs the first three, and `provide` the other two, only for the key that encrypts.
+//! `call` runs the first three, and `provide` the other two, only for the key that encrypts.
 //!
 //! A [`Unit`] is one state, with its module and its `keyhost.hcl`. A *target* is a kind of data
 //! that is encrypted: the state, the plan or a remote state. A *team key* also authenticates,
@@ -45,6 +45,9 @@ const REMOTE_DEFAULT: &str = "";
 
 /// Refuses a state that may have been rekeyed while `tofu` waited for its lock, because `tofu`
 /// would write it with the key from before. `stored` is the state's metadata.
+///
+/// `tofu` gets that key when it starts, and reads the state once it has the lock. So the sign is a
+/// local file that has changed in between. With `-lock=false`, `tofu` does not wait.
 pub(super) fn check_waiting(
     agent: &Agent,
     unit: &Unit,
@@ -119,11 +122,11 @@ fn check_own_data(
     caller: &Caller,
     allowed: &AllowedPlaintext,
 ) -> Result<()> {
-    for (name, is_allowed) in [
+    for (name, accepts_unencrypted) in [
         (TargetName::State, allowed.states),
         (TargetName::Plan, allowed.plans),
     ] {
-        if !is_allowed {
+        if !accepts_unencrypted {
             continue;
         }
 
@@ -154,11 +157,10 @@ fn check_own_data(
     Ok(())
 }
 
-/// The part of [`check_plaintext`] for the unit's `terraform_remote_state` data sources.
 fn check_remote_states(agent: &Agent, session: &Session, unit: &Unit, call: &Call) -> Result<()> {
     for name in unencrypted_sources(agent, unit, call) {
-        // The root configuration may allow one data source, by name, to be unencrypted. Such an
-        // exception is never meant for another configuration's modules, so it is always refused.
+        // `name` accepts unencrypted states. If the root configuration has a block for it, that is
+        // an exception for one of the root's own data sources, which must not reach this unit's.
         let is_root_exception = name != REMOTE_DEFAULT
             && agent
                 .root()
@@ -216,8 +218,8 @@ fn unencrypted_sources(agent: &Agent, unit: &Unit, call: &Call) -> Vec<String> {
         RemoteDefault::Absent => !module.has_remote_default,
     };
 
-    // A data source that only the unit's configuration names gets the default too. Only one of
-    // `tofu`'s calls lists the names in `TF_ENCRYPTION`, so only that one can tell which they are.
+    // The unit may have a block for a data source that `TF_ENCRYPTION` lacks. `tofu` then uses the
+    // default for it. `allowed.sources` is filled only in the call for the state's `Write` key.
     if is_default_unencrypted && call.role.lists_sources(&call.target) {
         names.extend(unit.loaded.config.targets().filter_map(|name| match name {
             TargetName::Remote(name) if !allowed.sources.contains_key(&name) => Some(name),
@@ -266,7 +268,8 @@ pub(super) fn check_dependency(agent: &Agent, unit: &Unit) -> Result<()> {
     Ok(())
 }
 
-/// Warns if the backend would get the state unencrypted, or refuses if encryption is `enforced`.
+/// Warns if the backend gets plaintext beside the encrypted state, as `cloud` and `remote` do, or
+/// refuses if encryption is `enforced`.
 pub(super) fn check_backend(agent: &Agent, unit: &Unit) -> Result<()> {
     let backend = backend_after_command(unit);
     if !backend.receives_plaintext() || !unit.loaded.config.has_target(&TargetName::State) {
@@ -284,8 +287,8 @@ pub(super) fn check_backend(agent: &Agent, unit: &Unit) -> Result<()> {
 }
 
 /// Fails if the module's own `encryption` block can decrypt the state now, but could not after a
-/// write with the key of `provider` and metadata under `written_keys`. If `written_keys` is `None`,
-/// the write includes every metadata key that the block needs.
+/// write with the key of `provider` and metadata under `written_keys`. `rekey` passes `None`, as
+/// its write includes every metadata key that the block needs.
 pub(crate) fn check_own_block(
     unit: &Unit,
     provider: &Address,
@@ -310,6 +313,8 @@ pub(crate) fn check_own_block(
         Some(_) if written_keys.is_none_or(|keys| keys.contains(&own.metadata_key)) => {
             return Ok(());
         }
+        // `exec` includes the block's metadata key when it starts, so a later change is the likely
+        // reason that it is missing.
         Some(_) => "it or the configuration changed after `keyhost exec` started".to_owned(),
         // The block uses one of OpenTofu's key providers. Only a local state needs checking: in any
         // other backend, keyhost cannot read a state that this block encrypted unless the user

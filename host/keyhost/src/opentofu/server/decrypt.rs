@@ -27,8 +27,8 @@ use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 
+use super::call::ResolvedCall;
 use super::provide::record_metadata;
-use super::request::ResolvedCall;
 use crate::error::{Error, Result};
 use crate::keys::decision::Decision;
 use crate::keys::key_provider::metadata::StoredMetadata;
@@ -42,7 +42,7 @@ use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::state_resolution::lookup::Origin;
 use crate::opentofu::state_resolution::resolver::{Unit, module_suffix, state_metadata};
 use crate::paths::shown;
-use undecryptable::Undecryptable;
+use undecryptable::{Cause, Undecryptable};
 
 /// The advice for an encrypted state whose configuration encrypts only plans.
 pub(crate) const RESTORE_STATE_BLOCK: &str =
@@ -110,7 +110,8 @@ pub(super) fn decrypt(
         Err(causes) => causes,
     };
     if let Err(error) = own {
-        causes.push((String::new(), error));
+        let prefix = String::new();
+        causes.push(Cause { prefix, error });
     }
 
     let relatives = relatives(agent, resolved);
@@ -126,8 +127,9 @@ pub(super) fn decrypt(
             // shown.
             Err(more) if call.keys == DecryptionKeys::WithParents => {
                 let parent = shown_text::path(other.path());
-                for (method, error) in more {
-                    causes.push((format!("{parent}: {method}"), error));
+                for mut cause in more {
+                    cause.prefix = format!("{parent}: {}", cause.prefix);
+                    causes.push(cause);
                 }
             }
             Err(_) => {}
@@ -170,9 +172,10 @@ fn decrypt_replaced_state(
         return None;
     }
 
-    // Without a kept run, keyhost cannot tell whether the state was replaced. `key_check` has then
-    // warned about `-lock=false` in advance.
-    if agent.running.of(caller)?.first_metadata == state_metadata(unit, &caller.command) {
+    // A `run` has what the agent saw when this `tofu` started, including `unit`. Without one,
+    // keyhost cannot tell whether the state was replaced, and `key_check` has warned in advance.
+    let run = agent.running.of(caller)?;
+    if run.first_metadata == state_metadata(unit, &caller.command) {
         return None;
     }
 
@@ -244,9 +247,10 @@ fn warn_about_relative(
     other: &Session,
 ) {
     let ResolvedCall { call, unit, .. } = resolved;
-    // `rekey --migrate-from parent` reports the change itself. `expected` is set for each `tofu`
-    // that `rekey` runs, whereas `is_rekey` would miss the reads before the rewrite.
-    let is_moving = call.keys == DecryptionKeys::WithParents && call.expected.is_some();
+    // `rekey --migrate-from parent` reports the change itself. `is_rekey` would miss the reads that
+    // precede its rewrite.
+    let is_run_by_keyhost = call.expected.is_some();
+    let is_moving = call.keys == DecryptionKeys::WithParents && is_run_by_keyhost;
     // keyhost does not know which configuration such a Terragrunt dependency has.
     let is_unidentified = unit.site.origin == Origin::Dependency;
     if call.target != TargetName::State || is_unidentified || is_moving {
@@ -276,7 +280,8 @@ fn warn_about_relative(
 ///
 /// This is for an agent that does not serve a socket. The last fallback, an external method,
 /// then runs in a separate process that receives the ciphertext but no metadata, so the key
-/// provider's process has to choose the key.
+/// provider's process has to choose the key. It cannot test it: a passphrase always yields a key,
+/// even a wrong one, and later configurations are then not tried.
 pub(super) fn other_key(
     agent: &Agent,
     resolved: &ResolvedCall<'_>,
@@ -299,7 +304,7 @@ pub(super) fn other_key(
 /// decrypts. AES-GCM authenticates the data, so trying a wrong key is harmless.
 ///
 /// The error lists why each method failed with the first candidate, which the journal ranks as the
-/// most likely one.
+/// most likely one. Without candidates, the list is empty.
 fn try_methods(
     agent: &Agent,
     session: &Session,
@@ -307,7 +312,7 @@ fn try_methods(
     call: &Call,
     candidates: &[StoredMetadata],
     data: &mut Vec<u8>,
-) -> std::result::Result<(usize, Secret), Vec<(String, Error)>> {
+) -> std::result::Result<(usize, Secret), Vec<Cause>> {
     let ciphers = || {
         methods
             .iter()
@@ -329,7 +334,10 @@ fn try_methods(
         for (position, named) in ciphers() {
             match method::open(session.config(), &named.method, data, &find) {
                 Ok(plaintext) => return Ok((position, plaintext)),
-                Err(error) => causes.push((format!("{}: ", named.address), error)),
+                Err(error) => causes.push(Cause {
+                    prefix: format!("{}: ", named.address),
+                    error,
+                }),
             }
         }
     }

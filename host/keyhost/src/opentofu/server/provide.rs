@@ -24,10 +24,10 @@ use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use keyhost_secrets::threads::side_by_side;
 
+use super::call::ResolvedCall;
 use super::checks::{check_backend, check_own_block};
 use super::decrypt::other_key;
 use super::plan_location;
-use super::request::ResolvedCall;
 use crate::error::unit::USE_SHIM;
 use crate::error::{Error, Result, failure, plain_failure};
 use crate::keys::decision::Key;
@@ -44,7 +44,6 @@ use crate::opentofu::state_resolution::caller::Caller;
 /// because `tofu` reads remote states in parallel.
 const MAXIMUM_STORED: usize = 64;
 
-/// Checks a key provider's call, records its `stored` metadata, and returns its keys.
 pub(super) fn provide(
     agent: &Agent,
     resolved: &ResolvedCall<'_>,
@@ -71,9 +70,9 @@ pub(super) fn provide(
     record_metadata(agent, caller, call, stored.as_ref());
     if let Some(stored) = &stored {
         check_readers(agent, unit, caller, call, stored)?;
-        // During a migration to a method of the module, `tofu` truncates a local state before it
-        // encrypts with that method, which keyhost has not tried. `tofu` itself makes no backup if
-        // the contents are unchanged.
+        // This is set for the state during a migration to a method of the module. `tofu` truncates
+        // a local state before it encrypts with that method, which keyhost has not tried. `tofu`
+        // itself makes no backup if the contents are unchanged.
         if call.needs_backup && !stored.is_empty() {
             unit.site.backend.back_up_local_state(&unit.workspace)?;
         }
@@ -82,7 +81,6 @@ pub(super) fn provide(
     request.respond()
 }
 
-/// A call of one external key provider.
 struct KeyRequest<'a> {
     agent: &'a Agent,
     resolved: &'a ResolvedCall<'a>,
@@ -108,6 +106,7 @@ impl KeyRequest<'_> {
         check_backend(agent, unit)?;
         agent.check_given_secrets(session, &address)?;
 
+        // The module's own `encryption` block must still find its metadata after the write.
         // `written_keys` has this provider's metadata key, and then those of its copies. It is
         // empty if the command writes no state, or migrates it.
         if let Some((own, _)) = written_keys.split_at_checked(1) {
@@ -132,8 +131,9 @@ impl KeyRequest<'_> {
         let unused = Secret::new(random::bytes(32).map_err(failure)?);
 
         match &call.role {
-            // Only an agent that rewrites a state asks for `Decryption::Never`. If it has stopped,
-            // this process lacks its variables, and so could derive a different key.
+            // A rewrite gives `Write` no decryption key, because `tofu` writes an unchanged state
+            // only if a fallback has decrypted it. If the rewrite's agent has stopped, this process
+            // lacks its variables, and so could derive a different key.
             Role::Write {
                 decryption: Decryption::Never,
                 ..
@@ -225,8 +225,9 @@ impl KeyRequest<'_> {
         let session = self.session;
         let target = &call.target;
 
-        // A state that another key can read may be about to move to this one. If this is a team key
-        // that only another configuration has unlocked, the module could not read the result.
+        // A state may be about to move to this key from a fallback's, or from one that
+        // `--migrate-from` adds. If this is a team key that only another configuration has
+        // unlocked, the module could not read the result.
         let may_change_key = session.keys_for(target)?.readers.len() > 1
             || call.plaintext.is_migration
             || call.keys == DecryptionKeys::WithParents;
@@ -242,7 +243,6 @@ impl KeyRequest<'_> {
         Ok(())
     }
 
-    /// Responds to [`Role::Read`], with an `unused` encryption key.
     fn read(&self, provider: &str, unused: &Secret) -> Result<Response> {
         let session = self.session;
         let address = provider.parse().map_err(plain_failure)?;
@@ -259,13 +259,11 @@ impl KeyRequest<'_> {
             .keys_for(&self.resolved.call.target)?
             .own_providers()
             .any(|own| *own == address);
-        let decryption = if is_reader {
-            Decryption::Optional
-        } else {
-            Decryption::Never
-        };
+        if !is_reader {
+            return Ok(key_pair(unused, None, StoredMetadata::new()));
+        }
 
-        let key = self.decryption_key(&address, decryption)?;
+        let key = self.decryption_key(&address, Decryption::Optional)?;
         Ok(key_pair(unused, key.as_ref(), StoredMetadata::new()))
     }
 
@@ -290,7 +288,7 @@ impl KeyRequest<'_> {
                 Ok(agent.stored_key_or_defer(session, target, address, stored))
             }
             // The last fallback would run in another process, without this metadata. So the keys of
-            // the other configurations have to be tried here.
+            // the other configurations have to be tried here, and an error cannot be kept for it.
             Decryption::Optional => agent
                 .stored_key(session, target, address, stored)
                 .or_else(|error| other_key(agent, resolved, stored).ok_or(error))

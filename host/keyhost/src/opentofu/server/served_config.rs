@@ -37,7 +37,7 @@ pub(super) fn served_config(agent: &Agent, request: &AgentRequest) -> Result<Opt
 
     let is_root = *config == agent.root().identity();
     // A call of the generated `TF_ENCRYPTION` names the root configuration for every module.
-    // `request::serve_call` finds the module's own, and may still decline.
+    // `call::serve_call` finds the module's own, and may still decline.
     if is_root && matches!(operation, Operation::Tofu(..)) {
         return Ok(Some(Arc::clone(&resolver.loader.root)));
     }
@@ -94,7 +94,8 @@ fn is_in_repository(agent: &Agent, config: &Path) -> bool {
         && config.starts_with(lookup.top())
 }
 
-/// Whether the caller has its own `KEYHOST_VAR_…` for a variable of the configuration.
+/// Whether the caller has its own `KEYHOST_VAR_…` for a variable of the configuration. A value that
+/// it has inherited from the agent's environment does not count.
 pub(super) fn has_own_variable(agent: &Agent, loaded: &Loaded, caller: &Caller) -> bool {
     let is_inherited = |name: &str, value: &str| {
         let own = &agent.resolver.loader.inputs.environment;
@@ -112,6 +113,7 @@ pub(super) fn has_own_variable(agent: &Agent, loaded: &Loaded, caller: &Caller) 
 
 /// Whether the caller is a keyhost command whose own environment selects other keys.
 fn selects_other_keys(agent: &Agent, loaded: &Arc<Loaded>, caller: &Caller) -> bool {
+    // A client asks for this comparison by sending its environment, as an inner command does.
     let Some(environment) = &caller.environment else {
         return false;
     };

@@ -26,7 +26,7 @@ pub(super) fn writes(unit: &Unit, command: &CommandLine) -> bool {
 }
 
 /// The backend whose state can show whether the command has the right key. `None` if the command
-/// neither encrypts nor plans to, and so needs no such check.
+/// neither encrypts nor plans to. Even `output` counts if opening a missing state would create it.
 ///
 /// For an `init` that copies a state, this is the old backend, which still has that state.
 pub(super) fn written_backend(unit: &Unit, caller: &Caller) -> Option<Backend> {
@@ -49,6 +49,7 @@ pub(super) fn written_backend(unit: &Unit, caller: &Caller) -> Option<Backend> {
         return Some(state_file_backend(unit, command).unwrap_or_else(|| site.backend.clone()));
     }
 
+    // Unlike `creates_missing_state`, this does not exempt the commands that open no state.
     let opened = backend_after_command(unit);
     creates_on_opening(opened, &unit.workspace).then(|| opened.clone())
 }

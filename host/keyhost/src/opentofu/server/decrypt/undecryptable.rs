@@ -34,26 +34,29 @@ use crate::keys::team::metadata::GenerationRef;
 use crate::opentofu::agent::journal::EventKind;
 use crate::opentofu::agent::protocol::DecryptionKeys;
 use crate::opentofu::agent::{Agent, Session};
-use crate::opentofu::server::request::ResolvedCall;
+use crate::opentofu::server::call::ResolvedCall;
 use crate::opentofu::state_resolution::neighbour;
 use crate::opentofu::state_resolution::resolver::module_suffix;
 use crate::paths::{canonical, shown};
 
-/// An attempt to decrypt in which every key failed.
+pub(super) struct Cause {
+    /// Names the method that failed, and ends in ": ". Empty if the target itself is invalid.
+    pub(super) prefix: String,
+    pub(super) error: Error,
+}
+
 pub(super) struct Undecryptable<'a> {
     pub(super) resolved: &'a ResolvedCall<'a>,
     pub(super) session: &'a Session,
     /// The metadata that may belong to the data.
     pub(super) candidates: &'a [StoredMetadata],
-    /// Each error, after a prefix that names the method. Empty if nothing could be tried, for lack
-    /// of metadata or of a method.
-    pub(super) causes: Vec<(String, Error)>,
+    /// Empty if nothing could be tried, for lack of metadata or of a method.
+    pub(super) causes: Vec<Cause>,
     /// Whether a parent configuration has a key that was not tried.
     pub(super) excludes_parent: bool,
 }
 
 impl Undecryptable<'_> {
-    /// Records the failure in the journal, and returns its error.
     pub(super) fn report(&self, agent: &Agent) -> Error {
         let ResolvedCall {
             call, caller, unit, ..
@@ -71,22 +74,18 @@ impl Undecryptable<'_> {
         failure(message)
     }
 
-    /// Adds the causes and the advice to `summary`.
     fn describe(&self, summary: Message) -> Message {
         let mut message = summary.causes(
             self.causes
                 .iter()
-                .map(|(prefix, error)| message!("{prefix}", then = error)),
+                .map(|Cause { prefix, error }| message!("{prefix}", then = error)),
         );
         if self.causes.is_empty() {
             message =
                 message.cause("it has no metadata under the names that this configuration uses");
         }
 
-        let help = self
-            .causes
-            .iter()
-            .find_map(|(_, error)| error.provider_help());
+        let help = self.errors().find_map(|error| error.provider_help());
         let message = message.or_help(help);
 
         let call = self.resolved.call;
@@ -106,10 +105,14 @@ impl Undecryptable<'_> {
         }
     }
 
-    /// Whether every cause says that the data has another key, and none that a key is unavailable.
-    /// This holds without causes too.
+    fn errors(&self) -> impl Iterator<Item = &Error> {
+        self.causes.iter().map(|cause| &cause.error)
+    }
+
+    /// Whether every error shows that the data has another key. This holds without errors too. An
+    /// error that shows nothing, such as a timeout, belongs neither here nor to `has_known_cause`.
     fn has_other_key(&self) -> bool {
-        self.causes.iter().all(|(_, error)| {
+        self.errors().all(|error| {
             matches!(
                 error,
                 Error::Method(_)
@@ -127,7 +130,7 @@ impl Undecryptable<'_> {
     /// Whether a cause explains the failure without another key, as a retired generation, a
     /// variable without a value or an expired login does.
     fn has_known_cause(&self) -> bool {
-        self.causes.iter().any(|(_, error)| match error {
+        self.errors().any(|error| match error {
             Error::Team(
                 TeamError::UnknownGeneration { .. } | TeamError::NewerGeneration { .. },
             ) => false,
@@ -136,10 +139,9 @@ impl Undecryptable<'_> {
         })
     }
 
-    /// Whether the data has no metadata of any configured key provider. This holds without causes
-    /// too.
+    /// A special case of `has_other_key`: the data has no metadata of any configured key provider.
     fn lacks_own_metadata(&self) -> bool {
-        self.causes.iter().all(|(_, error)| {
+        self.errors().all(|error| {
             matches!(
                 error,
                 Error::Metadata {
@@ -176,7 +178,8 @@ impl Undecryptable<'_> {
     fn for_named_source(&self, message: Message) -> Message {
         // The block's one method found no metadata under its own name. Its error lists the names
         // that the data has, and the advice refers to both.
-        if let [(_, Error::Metadata { .. })] = self.causes[..]
+        if let [cause] = &self.causes[..]
+            && matches!(cause.error, Error::Metadata { .. })
             && self.has_other_key()
         {
             return message.without_help().help("in that method's key provider, set `encrypted_metadata_alias` to the name that was found");
@@ -221,7 +224,8 @@ impl Undecryptable<'_> {
                 .help(neighbour::advice(unit.site.source()));
         }
 
-        // Another key file has the state's generation, so the module may have been moved.
+        // Another key file has the state's generation, so the module may have been moved. `cause`
+        // adopts the advice of `moved`.
         if self.has_other_key()
             && let Some(moved) = self.other_team().or_else(|| self.parent_team())
         {
@@ -246,33 +250,35 @@ impl Undecryptable<'_> {
             });
         let message = message.causes(&module_method);
 
-        let is_migration = self.resolved.call.plaintext.is_migration;
-        if is_migration && self.lacks_own_metadata() {
-            self.for_migration().causes(module_method)
-        } else if is_migration {
-            message.or_help(Some(
+        if self.resolved.call.plaintext.is_migration {
+            if self.lacks_own_metadata() {
+                return self.for_migration().causes(module_method);
+            }
+            return message.or_help(Some(
                 "check the passphrase or key; if it was changed, add the old method as a fallback",
-            ))
-        } else if !self.session.config().has_target(&TargetName::State) {
-            message.or_help(Some(RESTORE_STATE_BLOCK))
-        } else if self.causes.is_empty() {
-            message.or_help(Some("run `keyhost rekey --migrate-from opentofu` if OpenTofu encrypted it with the same settings, or `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module"))
-        } else {
-            self.for_wrong_key(message)
+            ));
         }
+        if !self.session.config().has_target(&TargetName::State) {
+            return message.or_help(Some(RESTORE_STATE_BLOCK));
+        }
+        // keyhost got no metadata, and `tofu` never sends that of its built-in key providers.
+        if self.causes.is_empty() {
+            return message.or_help(Some("run `keyhost rekey --migrate-from opentofu` if OpenTofu encrypted it with the same settings, or `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module"));
+        }
+        self.for_wrong_key(message)
     }
 
     /// Suggests `--migrate-from parent`, unless something else explains the failure. A generation
     /// that is newer than the key file means that the checkout is outdated.
     fn with_parent_advice(&self, message: Message) -> Message {
         let is_outdated = self
-            .causes
-            .iter()
-            .any(|(_, error)| matches!(error, Error::Team(TeamError::NewerGeneration { .. })));
+            .errors()
+            .any(|error| matches!(error, Error::Team(TeamError::NewerGeneration { .. })));
         if !self.could_try_parent() || self.has_known_cause() || is_outdated {
             return message;
         }
 
+        // Only these two settings exclude a parent's key.
         let reason = if self.session.has_team() {
             "has a team key"
         } else {
@@ -291,10 +297,7 @@ impl Undecryptable<'_> {
         let message = message.help("check the passphrase or key; if it was changed, add the old method as a fallback, or run `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module");
 
         // A method that got a key cannot tell whether that key is wrong or the data is damaged.
-        let has_tried_key = self
-            .causes
-            .iter()
-            .any(|(_, error)| matches!(error, Error::Method(_)));
+        let has_tried_key = self.errors().any(|error| matches!(error, Error::Method(_)));
         if !has_tried_key {
             return message;
         }
@@ -303,7 +306,8 @@ impl Undecryptable<'_> {
         )
     }
 
-    /// For a state that has yet to be migrated. That it lacks keyhost's metadata explains nothing.
+    /// For a state that has yet to be migrated. It is expected to lack keyhost's metadata, so this
+    /// message leaves out the causes that say so.
     fn for_migration(&self) -> Message {
         let providers = self
             .candidates
@@ -329,10 +333,15 @@ impl Undecryptable<'_> {
         }
 
         let outline = Outline::read(&site.working, &Inputs::default());
-        let is_foreign = outline.targets.iter().any(|(name, methods)| {
+        // `targets` says where each method gets its key, and `state` has the methods' names.
+        let has_key_without_keyhost = outline.targets.iter().any(|(name, methods)| {
             *name == TargetName::State && methods.first() == Some(&OwnMethod::Other)
         });
-        outline.state.into_iter().next().filter(|_| is_foreign)
+        outline
+            .state
+            .into_iter()
+            .next()
+            .filter(|_| has_key_without_keyhost)
     }
 
     /// The advice if the state has a team key and the configuration has none, as when the result of

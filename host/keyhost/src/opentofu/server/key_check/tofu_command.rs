@@ -3,8 +3,8 @@
 //! keyhost evaluates a key provider's block with its own variables and environment. If `tofu` would
 //! select another key from the same block, as after `-var env=prod`, keyhost must warn or refuse.
 //!
-//! [`check_reading`] does the work. It collects the [`Doubts`], which are the reasons why the key
-//! may be wrong. A [`Case`] weighs them against what the state and the saved plan show ([`proof`]).
+//! [`CommandCheck`] collects the [`Doubts`], which are the reasons why the key may be wrong. A
+//! [`Case`] weighs them against what the state and the saved plan show ([`proof`]).
 //!
 //! A call of the generated `TF_ENCRYPTION` arrives through [`check_first_call`]. A module's own
 //! `encryption` block reaches [`check_inputs`] through the agent or, if there is none, through
@@ -32,6 +32,7 @@ use crate::opentofu::agent::secrets::check_hidden;
 use crate::opentofu::agent::{Agent, Options};
 use crate::opentofu::server::plan_location::{self, LocationRecord};
 use crate::opentofu::server::writes::{creates_missing_state, writes, written_backend};
+use crate::opentofu::state_resolution::backend::Backend;
 use crate::opentofu::state_resolution::caller::Caller;
 use crate::opentofu::state_resolution::command_line::CommandLine;
 use crate::opentofu::state_resolution::download::Download;
@@ -39,6 +40,14 @@ use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::loader::Variant;
 use crate::opentofu::state_resolution::resolver::Unit;
 use crate::paths::shown;
+
+#[derive(Clone, Copy)]
+pub(crate) enum KeySource<'a> {
+    Keyhost,
+    /// `--migrate-to opentofu` has given `tofu` copies of the key provider blocks of this evaluated
+    /// configuration. It may be that of another module or workspace than the unit's.
+    Export(&'a Variant),
+}
 
 /// Checks a call that `tofu` makes when it starts, before it has changed anything.
 pub(crate) fn check_first_call(
@@ -56,123 +65,165 @@ pub(crate) fn check_first_call(
 
     // `tofu` makes one such call for each kind of data, and one check covers all the keys. It runs
     // at the call for the state, or at that for the plan if the state has no key.
-    let exported = match (&call.role, &call.target) {
-        (Role::Write { .. }, TargetName::State) => None,
-        (Role::Write { .. }, _) if state.is_none() => None,
-        (Role::Export(variant), _) => Some(variant),
+    let is_checked_target = call.target == TargetName::State || state.is_none();
+    let source = match &call.role {
+        Role::Write { .. } if is_checked_target => KeySource::Keyhost,
+        Role::Export(variant) => KeySource::Export(variant),
         _ => return Ok(()),
     };
 
     let mut addresses: Vec<_> = state.into_iter().chain(plan).collect();
     addresses.dedup();
-    check_inputs(agent, unit, caller, &addresses, exported)
+    check_inputs(agent, unit, caller, &addresses, source)
 }
 
 /// Refuses or warns if the calling `tofu` would select other keys from these providers.
-/// `exported` is the configuration whose blocks it has copies of, if the state leaves keyhost.
 pub(crate) fn check_inputs(
     agent: &Agent,
     unit: &Unit,
     caller: &Caller,
     addresses: &[Address],
-    exported: Option<&Variant>,
+    source: KeySource<'_>,
 ) -> Result<()> {
     // OpenTofu's versions can parse one command line differently, and every reading must pass.
     for reading in caller.readings() {
-        check_reading(agent, unit, &reading, addresses, exported)?;
+        // A client sends `tofu`'s environment with its first request. Later ones need no check.
+        let Some(theirs) = &reading.environment else {
+            continue;
+        };
+
+        let check = CommandCheck {
+            agent,
+            unit,
+            caller: &reading,
+            theirs,
+            addresses,
+            source,
+            // `scratch` has each directory in which keyhost runs `tofu` itself, as for `rekey`.
+            is_run_by_keyhost: lock(&agent.resolver.scratch).contains_key(reading.directory()),
+        };
+        check.run()?;
     }
     Ok(())
 }
 
-/// The part of [`check_inputs`] for one reading of the caller's command.
-fn check_reading(
-    agent: &Agent,
-    unit: &Unit,
-    caller: &Caller,
-    addresses: &[Address],
-    exported: Option<&Variant>,
-) -> Result<()> {
-    // A client sends its environment with the requests that are meant to be compared.
-    let Some(theirs) = &caller.environment else {
-        return Ok(());
-    };
+/// The check of one reading of the caller's command line.
+struct CommandCheck<'a> {
+    agent: &'a Agent,
+    unit: &'a Unit,
+    caller: &'a Caller,
+    /// The environment of `tofu`.
+    theirs: &'a Environment,
+    addresses: &'a [Address],
+    source: KeySource<'a>,
+    is_run_by_keyhost: bool,
+}
 
-    // `scratch` has each directory in which keyhost runs `tofu` itself, as for `rekey`. That is a
-    // temporary stand-in for the module or, for some migrations, the module itself.
-    let is_run_by_keyhost = lock(&agent.resolver.scratch).contains_key(caller.directory());
-    // keyhost's own `state push` only saves or restores a spare copy. The rewrite is checked.
-    if is_run_by_keyhost && caller.command.words().starts_with(&["state", "push"]) {
-        return Ok(());
-    }
-
-    let session = agent.session(&unit.loaded);
-    let providers = session.providers();
-    log_selection(agent, unit, providers, addresses);
-    check_hidden(agent, &unit.site.working, &caller.command, theirs)?;
-    warn_if_unlisted(agent, unit, &caller.command);
-
-    // A command that encrypts nothing cannot give a state the wrong key.
-    let Some(backend) = written_backend(unit, caller) else {
-        return Ok(());
-    };
-
-    let line = &caller.command;
-    let command = Command {
-        action: action(unit, line),
-        only_edits: line.ignores_module_variables(),
-        creates_workspace: line.creates_workspace(),
-        creates_missing_state: !is_run_by_keyhost && creates_missing_state(unit, line, &backend),
-        is_export: exported.is_some(),
-    };
-    let prove = || proof::of_state(agent, unit, &backend, theirs, line);
-
-    // `request::check_call` keeps a leftover `TF_ENCRYPTION` from replacing the key of a write. A
-    // command such as `init` writes only if there is no state yet, so that case is refused here.
-    if command.creates_missing_state
-        && let Err(error) = overridden::check(providers)
-        && prove().proof == Proof::Absent
-    {
-        return Err(error);
-    }
-
-    let comparison = Comparison {
-        location: Some(backend.describe(&unit.workspace, theirs)),
-        ..agent.comparison(providers, theirs)
-    };
-    // keyhost's own command line has none of the user's options. What matters then is that the
-    // user's usual `tofu apply` selects the same key.
-    let apply = comparison.usual_command("apply");
-    let tofu = if is_run_by_keyhost {
-        Tofu::usual(&unit.site.working, &apply)
-    } else {
-        Tofu::typed(&unit.site.working, line)
-    };
-
-    let mut doubts = Doubts::new(providers, unit.site.source());
-    doubts.add_inputs(&comparison, tofu, addresses);
-    let mismatch = plan_location::mismatch(providers, &agent.resolver.lookup, &unit.site, caller);
-    doubts.add_warning(DoubtKind::OtherLocation, mismatch);
-    if !is_run_by_keyhost {
-        // This runs Git, and a command that only opens the state would not show the warning.
-        if command.action != Action::Opens {
-            doubts.add_branch(providers, addresses);
+impl CommandCheck<'_> {
+    fn run(&self) -> Result<()> {
+        let Self { agent, unit, .. } = *self;
+        let line = &self.caller.command;
+        // keyhost's own `state push` only saves or restores a spare copy. The rewrite is checked.
+        if self.is_run_by_keyhost && line.words().starts_with(&["state", "push"]) {
+            return Ok(());
         }
-        // The agent keeps a `tofu`'s key only if the calls of a generated `TF_ENCRYPTION` reach it.
-        if backend.is_local() && line.writes_without_lock() && agent.running.of(caller).is_none() {
-            doubts.add_unkept_key();
+
+        let session = agent.session(&unit.loaded);
+        log_selection(agent, unit, session.providers(), self.addresses);
+        // `exec` hides secret `TF_VAR_…` values. Whether or not `tofu` encrypts anything, it must
+        // not use the module's default in place of one.
+        check_hidden(agent, &unit.site.working, line, self.theirs)?;
+        warn_if_unlisted(agent, unit, line);
+
+        match written_backend(unit, self.caller) {
+            Some(backend) => self.check_key(session.providers(), &backend),
+            // The command encrypts nothing, not even the empty state that opening may create.
+            None => Ok(()),
         }
     }
-    if let Some(exported) = exported {
-        doubts.add_export(&comparison, addresses, *exported == unit.loaded.variant);
+
+    fn check_key(&self, providers: &KeyProviders<'_>, backend: &Backend) -> Result<()> {
+        let Self { agent, unit, .. } = *self;
+        let line = &self.caller.command;
+        let command = Command {
+            action: action(unit, line),
+            only_edits: line.ignores_module_variables(),
+            creates_workspace: line.creates_workspace(),
+            creates_missing_state: !self.is_run_by_keyhost
+                && creates_missing_state(unit, line, backend),
+            is_export: matches!(self.source, KeySource::Export(_)),
+        };
+        let prove = || proof::of_state(agent, unit, backend, self.theirs, line);
+
+        // `call::check_call` keeps a leftover `TF_ENCRYPTION` from replacing the key of a write. A
+        // command such as `init` writes only if there is no state yet, so that is refused here.
+        if command.creates_missing_state
+            && let Err(error) = overridden::check(providers)
+            && prove().proof == Proof::Absent
+        {
+            return Err(error);
+        }
+
+        let comparison = Comparison {
+            location: Some(backend.describe(&unit.workspace, self.theirs)),
+            ..agent.comparison(providers, self.theirs)
+        };
+        // keyhost's own command line has none of the user's options. What matters then is that the
+        // user's usual `tofu apply` selects the same key.
+        let apply = comparison.usual_command("apply");
+        let tofu = if self.is_run_by_keyhost {
+            Tofu::usual(&unit.site.working, &apply)
+        } else {
+            Tofu::typed(&unit.site.working, line)
+        };
+
+        let doubts = self.doubts(&comparison, tofu, backend, command.action);
+        let warnings = Case::new(doubts, command)
+            .with_plan(|| proof::of_plan(providers, tofu, self.addresses))
+            .decide(prove)?;
+        for warning in warnings {
+            agent.warn_about_key(&warning);
+        }
+        Ok(())
     }
 
-    let warnings = Case::new(doubts, command)
-        .with_plan(|| proof::of_plan(providers, tofu, addresses))
-        .decide(prove)?;
-    for warning in warnings {
-        agent.warn_about_key(&warning);
+    /// If you add a doubt here, add it to [`KeyProviders::is_clear_without_location`] too.
+    fn doubts(
+        &self,
+        comparison: &Comparison<'_>,
+        tofu: Tofu<'_>,
+        backend: &Backend,
+        action: Action,
+    ) -> Doubts {
+        let Self { agent, unit, .. } = *self;
+        let providers = comparison.providers;
+
+        let mut doubts = Doubts::new(providers, unit.site.source());
+        doubts.add_inputs(comparison, tofu, self.addresses);
+        let lookup = &agent.resolver.lookup;
+        let mismatch = plan_location::mismatch(providers, lookup, &unit.site, self.caller);
+        doubts.add_warning(DoubtKind::OtherLocation, mismatch);
+
+        if !self.is_run_by_keyhost {
+            // The Git checkout may lack a team member's removal. Asking Git takes time, and a
+            // command that only opens the state would not show the warning.
+            if action != Action::Opens {
+                doubts.add_branch(providers, self.addresses);
+            }
+            // With `-lock=false`, `tofu` decrypts a local state again before it saves it. Unless
+            // the agent tracks this `tofu`, that request reads the files anew, and may get another
+            // key.
+            let reads_again = backend.is_local() && self.caller.command.writes_without_lock();
+            if reads_again && agent.running.of(self.caller).is_none() {
+                doubts.add_unkept_key();
+            }
+        }
+        if let KeySource::Export(variant) = self.source {
+            let is_own_copy = *variant == unit.loaded.variant;
+            doubts.add_export(comparison, self.addresses, is_own_copy);
+        }
+        doubts
     }
-    Ok(())
 }
 
 fn action(unit: &Unit, command: &CommandLine) -> Action {
@@ -279,7 +330,7 @@ impl KeyProviders<'_> {
         let agent = Agent::new(options()?.context(self.config.context().clone()))?;
         let unit = agent.resolve(&caller);
         if !is_clear {
-            return check_inputs(&agent, &unit?, &caller, addresses, None);
+            return check_inputs(&agent, &unit?, &caller, addresses, KeySource::Keyhost);
         }
 
         if let Ok(unit) = unit {
@@ -290,9 +341,8 @@ impl KeyProviders<'_> {
 
     /// Whether the caller's command is allowed without a warning, whatever backend it uses.
     ///
-    /// This is a shortcut for [`check_reading`], and must assume the worst wherever that uses the
-    /// unit. A doubt that is added there must be added here too or, if it needs the unit, to
-    /// `needs_location`.
+    /// This is a shortcut for [`CommandCheck`], and must assume the worst wherever that uses the
+    /// unit. It needs no `check_hidden`, because this process has the same environment as `tofu`.
     fn is_clear_without_location(
         &self,
         caller: &Caller,
