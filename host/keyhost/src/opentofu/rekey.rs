@@ -36,7 +36,7 @@ use super::runner::first_keys::{FirstKeys, KeyDescription};
 use super::runner::messages::NO_MATCH;
 use super::runner::module::Module;
 use super::server::checks::check_own_block;
-use super::server::key_check::own_command::{Run, check_rekey};
+use super::server::key_check::own_command::{RekeyMode, check_rekey};
 use super::server::key_check::proof::Proof;
 use super::state_resolution::loader::Loaded;
 use super::state_resolution::resolver::Unit;
@@ -213,7 +213,7 @@ impl Module<'_> {
 
         let goal = self.goal(&self.unit(workspace)?)?;
         self.require_encryption(workspace, &goal)?;
-        self.check_key(workspace, &goal, &snapshot, Run::Preview)?;
+        self.check_key(workspace, &goal, &snapshot, RekeyMode::Preview)?;
         self.result(workspace, &goal, &Before::of(&snapshot))
             .map(Some)
     }
@@ -257,7 +257,7 @@ impl Module<'_> {
         };
 
         module.require_encryption(workspace, goal)?;
-        self.check_key(workspace, goal, &snapshot, Run::Real)?;
+        self.check_key(workspace, goal, &snapshot, RekeyMode::Real)?;
 
         // `read_back` checks the copy's encryption, whichever `Write` this returns.
         module.write(workspace, &intent, &snapshot, lock_timeout)?;
@@ -288,7 +288,7 @@ impl Module<'_> {
         let intent = intent?;
         let goal = &intent.goal;
         self.require_encryption(workspace, goal)?;
-        self.check_key(workspace, goal, &snapshot, Run::Real)?;
+        self.check_key(workspace, goal, &snapshot, RekeyMode::Real)?;
 
         let mut attempts = 1;
         loop {
@@ -367,7 +367,13 @@ impl Module<'_> {
     /// Warns or fails if the new key may be the wrong one, such as that of another environment.
     /// A [`Proof`] says whether the state has the configured key already, which settles such
     /// doubts.
-    fn check_key(&self, workspace: &str, goal: &Goal, snapshot: &Snapshot, run: Run) -> Result<()> {
+    fn check_key(
+        &self,
+        workspace: &str,
+        goal: &Goal,
+        snapshot: &Snapshot,
+        run: RekeyMode,
+    ) -> Result<()> {
         let session = self.session(workspace)?;
         let providers = session.providers();
 

@@ -26,7 +26,7 @@ use super::checks::{check_dependency, check_plaintext, check_waiting};
 use super::decrypt::decrypt;
 use super::key_check::tofu_command::check_first_call;
 use super::provide::provide;
-use super::served_config::has_own_variable;
+use super::served_config::caller_overrides_variable;
 use super::writes::writes;
 use crate::error::{Error, Result, UnitError, failure};
 use crate::keys::key_provider::metadata::StoredMetadata;
@@ -71,7 +71,9 @@ pub(super) fn serve_call(
         .starting_with(&loaded.path, call.lookup);
     let unit = match agent.resolver.resolve(&lookup, caller) {
         // The agent's keys would ignore the caller's own `KEYHOST_VAR_…`.
-        Ok(unit) if has_own_variable(agent, &unit.loaded, caller) => return Ok(Response::Declined),
+        Ok(unit) if caller_overrides_variable(agent, &unit.loaded, caller) => {
+            return Ok(Response::Declined);
+        }
         Ok(unit) => unit,
         // keyhost refuses this unit, with an error that says how to fix the problem.
         Err(error @ Error::Unit(_)) => return Err(error),

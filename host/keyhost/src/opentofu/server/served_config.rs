@@ -71,7 +71,7 @@ pub(super) fn served_config(agent: &Agent, request: &AgentRequest) -> Result<Opt
         return Ok(None);
     };
 
-    if has_own_variable(agent, &loaded, caller) {
+    if caller_overrides_variable(agent, &loaded, caller) {
         return Ok(None);
     }
     if !is_helper && selects_other_keys(agent, &loaded, caller) {
@@ -96,7 +96,7 @@ fn is_in_repository(agent: &Agent, config: &Path) -> bool {
 
 /// Whether the caller has its own `KEYHOST_VAR_…` for a variable of the configuration. A value that
 /// it has inherited from the agent's environment does not count.
-pub(super) fn has_own_variable(agent: &Agent, loaded: &Loaded, caller: &Caller) -> bool {
+pub(super) fn caller_overrides_variable(agent: &Agent, loaded: &Loaded, caller: &Caller) -> bool {
     let is_inherited = |name: &str, value: &str| {
         let own = &agent.resolver.loader.inputs.environment;
         agent.options.shares_environment

@@ -41,7 +41,7 @@ use crate::opentofu::state_resolution::state_paths::StatePaths;
 type Rotation<'a> = (&'a StoredMetadata, &'a StoredMetadata);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Run {
+pub(crate) enum RekeyMode {
     Real,
     Preview,
 }
@@ -53,7 +53,7 @@ pub(crate) fn check_rekey(
     providers: &KeyProviders<'_>,
     workspace: &str,
     proof: Option<Proof>,
-    run: Run,
+    run: RekeyMode,
 ) -> Result<()> {
     let agent = module.runner.agent();
     let site = &module.location.site;
@@ -65,7 +65,7 @@ pub(crate) fn check_rekey(
 
     let mut doubts = Doubts::new(providers, site.source());
     // In a real run, the inputs are compared when `tofu` requests its key.
-    if run == Run::Preview {
+    if run == RekeyMode::Preview {
         doubts.add_inputs(&comparison, tofu, &addresses);
     }
     // These doubts are about the new key, so they apply only if the state gets the configured one.
