@@ -35,7 +35,6 @@ use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::tree::STACK_DIRECTORY;
 use crate::paths::{canonical, identity};
 
-/// The result of searching one directory.
 struct Searched<'a> {
     top: &'a Path,
     lookup: Lookup,
@@ -52,7 +51,7 @@ impl Inventory<'_> {
         for searched in &mut searches {
             self.generate_stacks(searched);
         }
-        let named = named_configuration(&searches);
+        let named_config = named_configuration(&searches);
 
         let mut progress = Progress::default();
         let mut entries = Vec::new();
@@ -63,7 +62,8 @@ impl Inventory<'_> {
                     Ok(short) if path != top => short,
                     _ => &path,
                 };
-                // The gaps are about the whole directory, so only its first entry gets them.
+                // The gaps are about the whole directory, so only its first entry gets them. A
+                // directory with gaps has at least one verdict.
                 for verdict in judged.verdicts {
                     entries.push(Entry {
                         directory: directory.to_owned(),
@@ -74,10 +74,10 @@ impl Inventory<'_> {
             }
         }
 
-        // Tell the agents which configuration the command's variables are meant for. Judging starts
-        // servers, so this has to follow it.
+        // Judging starts servers, so only now can each learn the configuration that the command's
+        // variables are meant for.
         for server in &self.servers {
-            lock(&server.agent().named_config).clone_from(&named);
+            lock(&server.agent().named_config).clone_from(&named_config);
         }
         shared_locations::check(self, &mut entries);
         self.skip_other_keys(&mut entries);
@@ -90,8 +90,9 @@ impl Inventory<'_> {
         Searched { top, lookup, found }
     }
 
-    /// Lets `--var` name a variable that only a module declares, if it is `const`, or the backend
-    /// or the migration's method uses it.
+    /// Lets `--var` name a variable that only a module declares, if keyhost's `tofu` commands
+    /// evaluate it. They do so if it is marked `const`, or if the `backend` block uses it, or the
+    /// module's encryption method that a `--migrate-…` option names.
     fn allow_module_values(&mut self, searches: &[Searched<'_>]) {
         if self.inputs.values.is_empty() {
             return;
@@ -138,20 +139,22 @@ impl Inventory<'_> {
         }
 
         // Search again, because a stack can generate units anywhere below it.
-        //
-        // An agent refuses a `keyhost.hcl` that appears after its cutoff time, because a client
-        // could write one that reveals the command's inputs. Generated units may have such files,
-        // so the cutoff moves to the present.
         if !generated.is_empty() {
             searched.found = search(&searched.lookup, searched.top);
-            for server in &self.servers {
-                server.agent().resolver.loader.refuse_later_files();
-            }
+            self.accept_generated_configs();
         }
         searched.found.extend(not_generated);
     }
 
-    /// Judges everything that one search has found.
+    /// A server refuses a `keyhost.hcl` that appears after its cutoff time, because a client could
+    /// write one that reveals the command's inputs. Generated units may have such files, so this
+    /// moves the cutoff to the present.
+    fn accept_generated_configs(&self) {
+        for server in &self.servers {
+            server.agent().resolver.loader.refuse_later_files();
+        }
+    }
+
     fn judge_all(
         &mut self,
         searched: Searched<'_>,
@@ -167,7 +170,7 @@ impl Inventory<'_> {
         let parents = parents_of_units(&units, &others);
 
         // Terragrunt units come first, because a module that only serves as a unit's source is
-        // skipped.
+        // skipped. The units of later searches are not known yet, and cannot have that effect.
         let new = units
             .iter()
             .filter_map(|(path, found)| Some((path, found.candidate()?)))
@@ -186,15 +189,16 @@ impl Inventory<'_> {
             let result = match found {
                 Found::Skipped(reason) => Ok(Judged::skipped(reason)),
                 Found::Failed(error) => Err(error),
-                // The directories that the user named overlap, and this one has its entries.
+                // The directories that the user named overlap, and this one has its entries. The
+                // empty result adds none, but counts as a root module of this search.
                 Found::Directory(candidate) if progress.has_listed(&candidate, environment) => {
                     Ok(Judged::default())
                 }
                 Found::Directory(_) if let Some(judged) = judged_units.remove(&path) => judged,
                 // A candidate that is neither a unit nor a module is a stack.
                 Found::Directory(stack) if !stack.listing.is_module() => {
-                    // Its units have their own entries. If it has none, users can confirm that with
-                    // a `module` block for it in the `states` block.
+                    // Its units have their own entries, and set `has_root`. If it has none, users
+                    // can confirm that with a `module` block for it in the `states` block.
                     if parents.contains(&path) || !stack.declared.locations.is_empty() {
                         continue;
                     }
@@ -223,7 +227,8 @@ impl Inventory<'_> {
             verdicts.insert(path, judged);
         }
 
-        // A search of the wrong directory must not pass as one in which all states are fine.
+        // A search of the wrong directory must not pass as one in which all states are fine. The
+        // error replaces an entry that says that `top` was skipped.
         if !has_root {
             let verdict = Verdict::Unknown(UnitError::NoModule.into());
             verdicts.insert(top.to_owned(), verdict.into());
@@ -231,7 +236,8 @@ impl Inventory<'_> {
         verdicts
     }
 
-    /// A module with no backend and no local state is skipped, unless the search starts there.
+    /// A module with no backend and no local state is skipped, unless the search starts there,
+    /// which means that the user has named it.
     fn judge_stateless_module(
         &mut self,
         top: &Path,
@@ -339,8 +345,9 @@ impl Inventory<'_> {
             return;
         };
         for entry in entries {
-            let is_skipped = matches!(entry.verdict, Verdict::Skipped(_)) && entry.gaps.is_empty();
-            if !is_skipped && self.use_of(entry, SelectedFile::at(&path)) != Use::Own {
+            // A skipped directory can still have a gap, which has to go if it is for another key.
+            let is_ignored = matches!(entry.verdict, Verdict::Skipped(_)) && entry.gaps.is_empty();
+            if !is_ignored && self.use_of(entry, SelectedFile::at(&path)) != Use::Own {
                 entry.verdict = Verdict::Skipped(Skipped::OtherKey);
                 entry.gaps.clear();
             }
@@ -363,7 +370,6 @@ fn named_configuration(searches: &[Searched<'_>]) -> Option<PathBuf> {
     configs.pop_first().flatten()
 }
 
-/// The directories that have a Terragrunt unit below them.
 fn parents_of_units(units: &[(PathBuf, Found)], others: &[(PathBuf, Found)]) -> BTreeSet<PathBuf> {
     // A directory that a stack has generated counts as a unit even if it is skipped or unreadable,
     // so that the stack does not look empty.
@@ -390,7 +396,6 @@ fn listed_path(candidate: &Candidate, environment: &Environment) -> PathBuf {
     }
 }
 
-/// The intermediate results of one scan.
 #[derive(Default)]
 struct Progress {
     /// The outputs of Terragrunt dependencies, which all units share.

@@ -58,7 +58,8 @@ pub struct Visited<T> {
 
 impl Inventory<'_> {
     /// Runs `work` on each state of the `entries`, even if it fails for some of them. Once `report`
-    /// returns [`ControlFlow::Break`], no more states are started.
+    /// returns [`ControlFlow::Break`], no more states are started. Those in progress finish, and
+    /// are still reported.
     ///
     /// If the inventory's encryption has [`Access::ReadOnly`], [`Module::status`] may report the
     /// default workspace as it was when its backend was configured, which saves a download.
@@ -70,8 +71,9 @@ impl Inventory<'_> {
         work: impl Fn(&Module<'_>, &str) -> Result<T> + Sync,
         mut report: impl FnMut(Visited<T>) -> ControlFlow<()> + Send,
     ) {
-        // A runner gets its keys from one server, so each server needs its own. The runners share
-        // `first_keys`, with which a rekey notices that the keys change between two states.
+        // A server supplies keys to `tofu`, and there is one for each `keyhost.hcl` that the scan
+        // started from. A runner uses one server. The runners share `first_keys`, with which a
+        // rekey notices that the keys change between two states.
         let first_keys = FirstKeys::default();
         let runners: Vec<_> = (0..self.servers.len())
             .map(|server| Runner {
@@ -90,7 +92,7 @@ impl Inventory<'_> {
             .iter()
             .any(|runner| runner.agent().options.callbacks.can_prompt());
 
-        let locations = entries
+        let location_count = entries
             .iter()
             .filter(|entry| matches!(entry.verdict, Verdict::Covered(_)))
             .count();
@@ -101,7 +103,7 @@ impl Inventory<'_> {
             jobs,
             key_file: self.key_file.as_deref().map(SelectedFile::at),
             workspace: self.workspace.as_deref(),
-            locations,
+            location_count,
             is_cancelled: AtomicBool::new(false),
             output: Mutex::new((InOrder::new(), &mut report)),
             work: &work,
@@ -112,7 +114,8 @@ impl Inventory<'_> {
         let mut prompt_groups = BTreeSet::new();
         for (number, Entry { verdict, .. }) in entries.into_iter().enumerate() {
             // The first state that may cause a particular prompt runs alone, so that the user can
-            // tell which state the prompt is for.
+            // tell which state the prompt is for. A group gets one such turn, even if that state
+            // turns out to need no prompt.
             if let Verdict::Covered(location) = &verdict
                 && can_prompt
                 && prompt_groups.insert(self.prompt_group(location))
@@ -142,8 +145,7 @@ impl Inventory<'_> {
 struct Opened<'a> {
     module: Module<'a>,
     workspaces: Vec<String>,
-    /// The gap that listing the workspaces has revealed.
-    gap: Option<Gap>,
+    listing_gap: Option<Gap>,
 }
 
 type Work<'a, T> = dyn Fn(&Module<'_>, &str) -> Result<T> + Sync + 'a;
@@ -162,8 +164,7 @@ struct Visit<'a, T> {
     slots: Slots,
     key_file: Option<SelectedFile<'a>>,
     workspace: Option<&'a str>,
-    /// How many backend locations are visited.
-    locations: usize,
+    location_count: usize,
     /// Whether the caller's `report` has returned [`ControlFlow::Break`].
     is_cancelled: AtomicBool,
     work: &'a Work<'a, T>,
@@ -190,7 +191,6 @@ impl<'a, T: Send> Visit<'a, T> {
         self.slots.set_limit(self.jobs);
     }
 
-    /// Opens the entry with the index `entry`, and visits its workspaces.
     fn visit_entry(&self, entry: usize, verdict: Verdict) {
         let opened = match verdict {
             Verdict::Covered(location) => self.open(entry, *location),
@@ -198,8 +198,8 @@ impl<'a, T: Send> Visit<'a, T> {
             Verdict::Skipped(_) => None,
         };
         let opened = match opened {
-            // After an interrupt, a failure to open the backend is not reported, because the signal
-            // itself may have caused it.
+            // Once the visit has stopped, the entry counts as not started, even if it has an error.
+            // An interrupt may itself have caused a failure to open the backend.
             Some(_) if self.is_stopped() => return self.report_without_states(entry, None),
             Some(Ok(opened)) if !opened.workspaces.is_empty() => opened,
             Some(Err(error)) => return self.report_without_states(entry, Some(error)),
@@ -208,11 +208,12 @@ impl<'a, T: Send> Visit<'a, T> {
         let Opened {
             module,
             workspaces,
-            gap: listing_gap,
+            listing_gap,
         } = opened;
 
-        // A declared location may be mistyped if none of these workspaces has a state.
-        let telling = module.workspaces_showing_location(&workspaces);
+        // A declared location may be mistyped if none of these workspaces has a state. The work
+        // records each missing state with `Module::note_empty`.
+        let expected_workspaces = module.workspaces_showing_location(&workspaces);
         let parts = workspaces.len();
         let numbered: Vec<_> = workspaces.iter().enumerate().collect();
         threads::map(&numbered, self.jobs, |&(part, name)| {
@@ -220,10 +221,11 @@ impl<'a, T: Send> Visit<'a, T> {
             // A state has finished, which ends the limit of `first_state_alone`.
             self.slots.set_limit(self.jobs);
 
-            // A result has room for one gap. The listing's gap goes with the first workspace. That
-            // of an empty location takes precedence, and appears once, when it becomes certain.
+            // The gap of an empty location appears once, after its last missing state is recorded.
+            // A result has room for one gap, so it can displace the listing's.
+            let empty_location = module.take_empty_gap(&expected_workspaces);
             let listed = if part == 0 { listing_gap.clone() } else { None };
-            let gap = module.take_empty_gap(&telling).or(listed);
+            let gap = empty_location.or(listed);
             self.report(Position { entry, part, parts }, Some(name), gap, result);
         });
     }
@@ -255,19 +257,20 @@ impl<'a, T: Send> Visit<'a, T> {
                 .filter(|name| !backend.is_local() || backend.has_local_state(name))
                 .count();
             module.coverage = Coverage {
-                has_other_locations: self.locations > 1,
+                has_other_locations: self.location_count > 1,
                 has_other_workspaces: states > 1,
             };
             Ok(Opened {
                 module: module.lock_timeout(self.schedule.lock_timeout),
                 workspaces,
-                gap,
+                listing_gap: gap,
             })
         }))
     }
 
-    /// `tofu init` opens the default workspace. If that is not selected, it must not cause a prompt
-    /// or a request to a key service.
+    /// With keys, `tofu init` reads the default workspace, which saves a read-only command a
+    /// download. A command that writes has no use for that read. If the workspace is not selected,
+    /// it must not cause a prompt or a request to a key service.
     fn init_keys(&self, runner: &Runner<'_>, site: &Site) -> InitKeys {
         if runner.encryption.access == Access::ReadOnly
             && self.is_selected(runner, site, workspace::DEFAULT)
@@ -414,7 +417,7 @@ impl<T> InOrder<T> {
 enum Purpose {
     /// Configuring the backend of the inventory entry with this index.
     Entry(usize),
-    /// Working on the state in this location.
+    /// Working on the state with this description. Two entries can name the same state.
     State(String),
 }
 

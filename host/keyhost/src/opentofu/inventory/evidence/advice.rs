@@ -4,6 +4,10 @@
 //! `module "app" { backend_config = ["env/*.tfbackend"] }`. It names a *location*: one set of
 //! backend settings. The errors and warnings about missed states include one, with the module's own
 //! files filled in where keyhost can guess them. A [`Suggestion`] only affects that text.
+//!
+//! [`ModuleBlockContent`] selects the suggested body. `Empty` is `module "app" {}`, which confirms
+//! that the `backend` block and the environment name the only location. `Everything` asks for the
+//! backend's type and a file with all of its settings.
 
 use std::fs;
 
@@ -31,12 +35,13 @@ impl Evidence<'_> {
         // block. If the declaration then works, that block caused the error.
         let mut bypassing = declaration.clone();
         bypassing.backend = Some("local".to_owned());
-        let has_files = declaration
+        // A missing variables file is the declaration's own fault.
+        let has_var_files = declaration
             .var_files
             .iter()
             .all(|file| self.module.source.join(file).exists());
 
-        if has_files && self.module.backend(&bypassing).is_ok() {
+        if has_var_files && self.module.backend(&bypassing).is_ok() {
             self.unknown_location(
                 cause_of(&error),
                 self.suggest(ModuleBlockContent::Everything),
@@ -96,13 +101,17 @@ impl Evidence<'_> {
     /// state, so the suggestion also offers to declare that location.
     pub(super) fn suggest_location(&self, block: ModuleBlockContent) -> Suggestion {
         let mut suggestion = self.suggest(block);
-        suggestion.omits_own_location = self
-            .own_location()
-            .is_some_and(|own| !self.declared_backends().any(|other| own.covers(&other)));
+        if let Some(own) = self.own_location() {
+            let is_declared = self
+                .declared_backends()
+                .any(|declared| own.covers(&declared));
+            suggestion.omits_own_location = !is_declared;
+        }
         suggestion
     }
 
-    /// The backend that a plain `tofu init` configures, if the module's block suffices.
+    /// The backend that a plain `tofu init` configures, if the module's block suffices. A
+    /// Terragrunt unit has none, because Terragrunt supplies the arguments of its `tofu init`.
     fn own_location(&self) -> Option<Backend> {
         let plain = ModuleInputs {
             inputs: &Inputs::default(),
@@ -159,6 +168,9 @@ impl Evidence<'_> {
 /// If that lists nothing, or only one entry of the same kind as `file`, the new block has only
 /// `file`. Otherwise the block may need other settings too, so keyhost points to the declaration as
 /// an example. It also does so for a backend file if the declaration names the backend's type.
+///
+/// Unused variables files are found beside the `var_files` of `first`, so with that `kind`, `first`
+/// lists at least one.
 pub(super) fn block_for_file(
     first: &Declaration,
     file: &str,

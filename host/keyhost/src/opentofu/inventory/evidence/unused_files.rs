@@ -1,0 +1,184 @@
+//! Looks for files that may name a location which no declaration has.
+//!
+//! A *location* is one set of backend settings, and a *declaration* is a `module` block that names
+//! one in the `states` block of `keyhost.hcl`. If `env/dev.tfbackend` is declared, but
+//! `env/prod.tfbackend` is not, keyhost has probably missed a state. Such a sign is a [`Gap`], and
+//! comes with a [`Suggestion`] of what to declare or exclude.
+//!
+//! To judge a file that no declaration uses, keyhost adds it to the module's first declaration and
+//! evaluates the backend again. The file is harmless if that leads to a declared location. Other
+//! declarations are not tried, and the directories of their `var_files` are not searched.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use keyhost_config::lookup::relative_to;
+use keyhost_config::states::Declaration;
+
+use super::Evidence;
+use super::advice::block_for_file;
+use crate::opentofu::inventory::backend_files::siblings;
+use crate::opentofu::state_resolution::backend::STATE_FILE;
+use crate::opentofu::state_resolution::gap::{FileKind, Gap, ModuleBlockContent, Sign, Suggestion};
+use crate::opentofu::state_resolution::site::Location;
+use crate::opentofu::state_resolution::unreadable::Unreadable;
+use crate::paths::absolute;
+
+impl Evidence<'_> {
+    /// A gap for each file that might name a location, but cannot be read: the backend that
+    /// `tofu init` saved, and the files beside declared `var_files`.
+    pub(super) fn unreadable_file_gaps(&self) -> Vec<Gap> {
+        let module = &self.module;
+        let saved = self
+            .environment
+            .data_directory(module.working)
+            .join(STATE_FILE);
+
+        let mut files = BTreeSet::from([saved]);
+        if let Some(first) = self.declared.locations.first()
+            && self.has_backend_variables()
+        {
+            files.extend(self.beside_var_files(first));
+        }
+
+        files
+            .iter()
+            .filter(|file| !self.declared.excludes(file))
+            .filter_map(Unreadable::at)
+            .map(|file| {
+                self.gap(Sign::UnreadableFile(
+                    file,
+                    self.suggest(ModuleBlockContent::Empty),
+                ))
+            })
+            .collect()
+    }
+
+    /// A gap for each unused file that, added to the `first` declaration, does not lead to a
+    /// declared location. A file with only credentials or options causes none.
+    pub(super) fn unused_file_gaps(&self, first: &Declaration, locations: &[Location]) -> Vec<Gap> {
+        let variables = self.unused_variables_files(first);
+        let kinds = [
+            (self.backend_files, FileKind::Backend),
+            (self.shared_files, FileKind::Shared),
+            (&variables, FileKind::Variables),
+        ];
+
+        let mut gaps = Vec::new();
+        for (files, kind) in kinds {
+            for file in files {
+                if !self.leads_to_declared(&with_file(first, file, kind), locations) {
+                    let suggestion = self.suggest_location(block_for_file(first, file, kind));
+                    gaps.push(self.gap_of_file(file, kind, suggestion));
+                }
+            }
+        }
+        gaps
+    }
+
+    /// The module's files beside the `var_files` of its `first` declaration that set a variable of
+    /// the backend. Those that a declaration uses, or `tofu` loads by itself, are left out.
+    fn unused_variables_files(&self, first: &Declaration) -> Vec<String> {
+        let source = self.module.source;
+        let used: Vec<_> = self
+            .declared
+            .locations
+            .iter()
+            .flat_map(|declaration| &declaration.var_files)
+            .map(|file| absolute(source, file))
+            .collect();
+        let Ok((_, variables)) = self.module.backend(first) else {
+            return Vec::new();
+        };
+        if used.is_empty() || variables.is_empty() {
+            return Vec::new();
+        }
+
+        let mut files = self.beside_var_files(first);
+        files.retain(|file| {
+            let is_in_use = is_loaded_automatically(file, source) || used.contains(file);
+            let mut names = self.module.context.variables_in(file).into_iter().flatten();
+            !is_in_use
+                && !self.declared.excludes(file)
+                && names.any(|name| variables.contains(&name))
+        });
+
+        files
+            .iter()
+            .map(|file| relative_to(source, file))
+            .map(|name| name.to_string_lossy().into_owned())
+            .collect()
+    }
+
+    /// The files beside those of a declaration's `var_files` that are inside the module.
+    fn beside_var_files(&self, declaration: &Declaration) -> BTreeSet<PathBuf> {
+        let source = self.module.source;
+        declaration
+            .var_files
+            .iter()
+            .map(|file| absolute(source, file))
+            .filter(|file| file.starts_with(source))
+            .flat_map(|file| siblings(&file))
+            .collect()
+    }
+
+    fn leads_to_declared(&self, declaration: &Declaration, locations: &[Location]) -> bool {
+        let Ok((backend, _)) = self.module.backend(declaration) else {
+            return false;
+        };
+
+        locations
+            .iter()
+            .filter(|location| location.is_declared)
+            .any(|location| location.site.backend.is_at(&backend, self.environment))
+    }
+
+    /// For a module without a declaration, the gap of the first backend file that contradicts the
+    /// `locations`. Its advice to declare each location applies to the other files too.
+    ///
+    /// A wrapper may have added settings to a file's, so the file need only be part of a location.
+    pub(super) fn undeclared_file_gap(&self, locations: &[Location]) -> Option<Gap> {
+        let file = self.backend_files.iter().find(|file| {
+            let declaration = with_file(&Declaration::default(), file, FileKind::Backend);
+            !self.module.backend(&declaration).is_ok_and(|(other, _)| {
+                locations
+                    .iter()
+                    .any(|location| other.is_part_of(&location.site.backend))
+            })
+        })?;
+
+        Some(self.gap_of_file(file, FileKind::Backend, self.suggest_completion()))
+    }
+
+    fn gap_of_file(&self, file: &str, kind: FileKind, suggestion: Suggestion) -> Gap {
+        let file = absolute(self.module.source, file);
+        // Only its contents show that a file names a location, unless it is called `*.tfbackend`.
+        if file.extension() != Some("tfbackend".as_ref())
+            && let Some(unreadable) = Unreadable::at(&file)
+        {
+            return self.gap(Sign::UnreadableFile(unreadable, suggestion));
+        }
+
+        self.gap(Sign::UnusedFile {
+            file,
+            kind,
+            suggestion,
+        })
+    }
+}
+
+/// Whether `tofu` loads a variables file in every run of `module`. It searches no subdirectory.
+fn is_loaded_automatically(file: &Path, module: &Path) -> bool {
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    let name = name.strip_suffix(".json").unwrap_or(&name);
+    file.parent() == Some(module) && (name == "terraform.tfvars" || name.ends_with(".auto.tfvars"))
+}
+
+fn with_file(declaration: &Declaration, file: &str, kind: FileKind) -> Declaration {
+    let mut other = declaration.clone();
+    match kind {
+        FileKind::Variables => other.var_files.push(file.to_owned()),
+        FileKind::Backend | FileKind::Shared => other.backend_config.push(file.to_owned()),
+    }
+    other
+}
