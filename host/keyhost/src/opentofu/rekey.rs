@@ -127,7 +127,6 @@ enum Goal {
 }
 
 impl Goal {
-    /// What keyhost stores with the rewritten state.
     fn metadata(&self) -> StoredMetadata {
         match self {
             Self::Key(key) => key.metadata.clone(),
@@ -135,7 +134,6 @@ impl Goal {
         }
     }
 
-    /// The team key that the rewritten state gets.
     fn team(&self, providers: &KeyProviders<'_>) -> Result<Option<Arc<Team>>> {
         match (self, providers.decide(&TargetName::State)?.team) {
             (Self::Key(_), Some(address)) => Team::load(providers, &address).map(Some),
@@ -168,6 +166,8 @@ impl Module<'_> {
         let mut replaced = None;
         let mut restarts = 0;
         loop {
+            // A restart does not renew the timeout, but each `tofu` command of one round may wait
+            // for all that remains.
             let waited = Duration::from_secs(start.elapsed().as_secs());
             let remaining = lock_timeout.saturating_sub(waited);
             let unit = self.unit(workspace)?;
@@ -259,7 +259,8 @@ impl Module<'_> {
         module.require_encryption(workspace, goal)?;
         self.check_key(workspace, goal, &snapshot, RekeyMode::Real)?;
 
-        // `read_back` checks the copy's encryption, whichever `Write` this returns.
+        // The `Write` does not matter: a copy that `tofu` left unchanged passes `read_back` only if
+        // it has the goal's encryption already.
         module.write(workspace, &intent, &snapshot, lock_timeout)?;
         module
             .read_back(workspace, goal, lock_timeout)
@@ -302,6 +303,7 @@ impl Module<'_> {
             };
 
             let (error, may_retry) = match self.write(workspace, &intent, &snapshot, lock_timeout) {
+                // The state vanished after the last snapshot, and before this attempt could write.
                 Ok(Write::NoState) => return Ok(None),
                 Ok(Write::Done) => {
                     let before = replaced.get_or_insert_with(|| Before::of(&snapshot));
@@ -443,9 +445,10 @@ impl Module<'_> {
             .key_provider()
             .ok_or_else(|| RekeyError::NoKeyProvider(named.address.clone()))?;
         // The module's own `encryption` block must still read the state afterwards, unless the user
-        // is migrating away from it. A dropped migration is one that the user requested, but
-        // that is left out for a location for which the module is not initialized.
-        if migration.keeps_own_block() && !self.runner.has_dropped_migration {
+        // is migrating away from it. That also holds if `Module` had to drop the user's
+        // `--migrate-from`, which it does for a location that the module is not initialized for.
+        let leaves_own_block = !migration.keeps_own_block() || self.runner.has_dropped_migration;
+        if !leaves_own_block {
             check_own_block(unit, address, None)?;
         }
 
@@ -500,11 +503,12 @@ impl Module<'_> {
             fields: snapshot.fields.clone(),
             loaded: Arc::clone(&intent.loaded),
         };
-        let (write, _) = agent
-            .watches
-            .apply(&self.directory(), workspace, watch, || {
-                self.observe(workspace, &writing, &arguments, lock_timeout)
-            });
+        let (write, _recorded_fields) =
+            agent
+                .watches
+                .apply(&self.directory(), workspace, watch, || {
+                    self.observe(workspace, &writing, &arguments, lock_timeout)
+                });
         let write = write?;
 
         if write.refusals.changed_configuration {
@@ -540,8 +544,8 @@ impl Module<'_> {
         Ok(())
     }
 
-    /// The settings with which a rewritten state is read back. Read-only access makes the agent the
-    /// first method. With ordinary access, the method that the state has moved to comes first.
+    /// The settings with which a rewritten state is read back. The method that it should have is
+    /// tried first: with `ReadOnly` that is the agent, and with `ReadWrite` the migration's method.
     fn verifying(&self, goal: &Goal) -> Encryption {
         match goal {
             Goal::Key(_) => self.encryption(Access::ReadOnly, Migration::None),

@@ -1,12 +1,14 @@
 //! Reports how a state in its backend is encrypted, and how that differs from the configuration.
 //!
 //! keyhost has `tofu` read the state, and sees which method decrypts it and which metadata the key
-//! providers stored. Each difference is one of [`Status::problems`]. Most are the state's own,
-//! such as a fallback key or other *readers* (those who can decrypt it). [`Status::needs_rekey`]
-//! counts every problem except these two kinds, which are not the state's own:
+//! providers stored. Each difference is one of [`Status::problems`], such as a fallback key or
+//! other *readers* (those who can decrypt it). [`Status::needs_rekey`] counts all but two kinds:
 //!
 //! - Entries of a team's key file that need an outdated KMS key version.
-//! - Settings that would accept forged data. These come last.
+//! - Settings that would accept forged data.
+//!
+//! A problem counts even if a rekey cannot fix it yet, so that `status --check` fails. For some of
+//! these, [`Status::instead_of_rekey`] has other advice.
 //!
 //! A *generation* is one version of a team key's secret. A *drill* (`--recovery-identity`) tests
 //! only that the offline recovery key decrypts the state.
@@ -96,11 +98,11 @@ pub struct Status {
     /// Whether a fallback or another configuration decrypted the state.
     #[serde(skip)]
     pub(crate) has_other_key: bool,
-    /// Whether the state has no sign of keyhost's key, and belongs to a [neighbour]: a module in
-    /// the repository that does not use keyhost.
+    /// Whether keyhost has not decrypted the state, which names no generation and belongs to a
+    /// [neighbour]: a module in the repository that does not use keyhost.
     #[serde(skip)]
     pub(crate) is_foreign: bool,
-    /// Whether a write would change the state's readers or context.
+    /// Whether a write would change the state's readers or its KMS encryption context.
     #[serde(skip)]
     changes_access: bool,
     /// The advice that replaces a `rekey`, which would fail or could give the state another
@@ -171,22 +173,27 @@ impl Module<'_> {
             self.review_team(providers, team, &mut status)?;
         }
 
-        // Report forgeable fallbacks even if the workspace has no state, because an attacker could
-        // plant one there.
         if !self.runner.encryption.is_drill {
-            let forgeable = fallbacks::forgeable(providers);
-            let mut problems: Vec<_> = forgeable.iter().map(fallbacks::describe).collect();
-            if let Some(problem) = own_block::problem(self.runner.agent(), &unit) {
-                problems.push(problem.to_string());
-            }
-            status.fallback_problems = problems.len();
-            status.problems.extend(problems);
+            self.review_fallbacks(&unit, providers, &mut status);
         }
         Ok(status)
     }
 
+    /// Adds the settings that would accept forged data, even if the workspace has no state, because
+    /// an attacker could plant one there. [`Status::fallback_problems`] promises that they are last.
+    fn review_fallbacks(&self, unit: &Unit, providers: &KeyProviders<'_>, status: &mut Status) {
+        let forgeable = fallbacks::forgeable(providers);
+        let mut problems: Vec<_> = forgeable.iter().map(fallbacks::describe).collect();
+        if let Some(problem) = own_block::problem(self.runner.agent(), unit) {
+            problems.push(problem.to_string());
+        }
+        status.fallback_problems = problems.len();
+        status.problems.extend(problems);
+    }
+
     /// Sets [`Status::instead_of_rekey`] if the usual advice, a rekey, would fail or could give the
-    /// state the wrong key. Also warns if the user's own `tofu` would select another key.
+    /// state the wrong key. Also warns if the user's own `tofu` would select another key, and adds
+    /// a problem if `TF_ENCRYPTION` overrides the configured one.
     fn review_rekey(
         &self,
         workspace: &str,
@@ -206,16 +213,18 @@ impl Module<'_> {
             _ => PassedOver::find(providers, module).advice(),
         };
 
-        // Only the first advice that applies is given.
-        status.instead_of_rekey = if status.exists
+        // A comparison with a key from `TF_ENCRYPTION` says nothing about the configured one.
+        if status.exists
             && !self.runner.encryption.is_drill
             && let Err(error) = overridden::check(providers)
         {
-            // The state was compared with a key from `TF_ENCRYPTION`, which says nothing about the
-            // configured one.
             status.problems.push(error.explain().summary().to_owned());
-            Some(overridden::UNSET.to_owned())
-        } else if status.is_foreign {
+            status.instead_of_rekey = Some(overridden::UNSET.to_owned());
+            return Ok(());
+        }
+
+        // Only the first advice that applies is given.
+        status.instead_of_rekey = if status.is_foreign {
             // With keyhost's key, the state could not be read in its own directory.
             Some(neighbour::advice(module))
         } else if status.is_undecryptable() && !providers.config.has_target(&TargetName::State) {
@@ -327,7 +336,6 @@ impl Module<'_> {
         Ok(status)
     }
 
-    /// Adds to `status` how the stored metadata differs from the key provider at `address`.
     fn compare_metadata(
         providers: &KeyProviders<'_>,
         address: &Address,
@@ -372,6 +380,7 @@ impl Module<'_> {
         let encryption = &self.encryption(Access::ReadOnly, Migration::None);
         let read = self.read(workspace, encryption)?;
         if read.has_no_state() {
+            // A declared location without any state may be mistyped, which is reported later.
             self.note_empty(workspace);
             let status = Status {
                 location,
@@ -449,7 +458,6 @@ impl Status {
         self.is_undecryptable() && self.problems.len() == 1
     }
 
-    /// If this holds, the first of `problems` says why no method decrypts the state.
     fn is_undecryptable(&self) -> bool {
         self.encrypted && self.method.is_none()
     }
@@ -480,10 +488,12 @@ impl Status {
         if !self.exists {
             Proof::Absent
         } else if !has_own_key {
+            // The configured key does not read an unencrypted state either, or a fallback's.
             Proof::Unreadable
         } else if self.changes_access {
             Proof::OtherReaders
         } else {
+            // This confirms the key, unless its block can also decrypt with other master keys.
             Proof::for_read(providers)
         }
     }

@@ -25,6 +25,25 @@ use crate::opentofu::state_resolution::resolver::Unit;
 use crate::opentofu::state_resolution::survey::Survey;
 use crate::paths::shown;
 
+/// How a module's block gets the method for its state.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum BlockKind {
+    /// It declares that method, as a block that keyhost generated does. It works with plain `tofu`,
+    /// where nothing supplies the targets that it omits.
+    Standalone,
+    /// It relies on the `TF_ENCRYPTION` of `keyhost exec`, so keyhost did not generate it.
+    NeedsExec,
+}
+
+/// What the configuration says about one method of the block.
+enum Judgement {
+    Accepted,
+    /// The target does not have it, or only as a forgeable fallback.
+    Refused,
+    /// The configuration lacks the method's key, or its own target is invalid.
+    Unknown,
+}
+
 /// Describes how a module's own block undermines the team key of its state, if it does.
 pub(crate) fn problem(agent: &Agent, unit: &Unit) -> Option<Message> {
     let session = agent.session(&unit.loaded);
@@ -33,22 +52,24 @@ pub(crate) fn problem(agent: &Agent, unit: &Unit) -> Option<Message> {
     }
 
     let outline = Outline::read(&unit.site.working, &Inputs::default());
-    let mut targets = outline.targets.clone();
+    let kind = match methods_of(&outline, &TargetName::State) {
+        None | Some([OwnMethod::Undeclared, ..]) => BlockKind::NeedsExec,
+        Some(_) => BlockKind::Standalone,
+    };
 
-    // A block that declares the state's method works with plain `tofu`, so nothing supplies the
-    // targets that it omits. Any other block relies on the `TF_ENCRYPTION` of `keyhost exec`.
-    let state = methods_of(&outline, &TargetName::State);
-    let is_standalone =
-        state.is_some_and(|methods| methods.first() != Some(&OwnMethod::Undeclared));
-    if is_standalone {
+    let mut targets = outline.targets.clone();
+    if kind == BlockKind::Standalone {
         let module = Survey::of_module(&unit.site.working, agent.environment());
         targets.extend(missing_targets(&outline, &module, unit));
     }
 
     let (name, _) = targets
         .iter()
-        .find(|(name, methods)| is_stale(session.providers(), name, methods, is_standalone))?;
+        .find(|(name, methods)| is_stale(session.providers(), name, methods, kind))?;
+    Some(describe(name, unit))
+}
 
+fn describe(name: &TargetName, unit: &Unit) -> Message {
     let mut problem = message!(
         "the module's own `encryption` block accepts {} from outside the team",
         fallbacks::data_of(name),
@@ -65,7 +86,7 @@ pub(crate) fn problem(agent: &Agent, unit: &Unit) -> Option<Message> {
             ));
         }
     }
-    Some(problem)
+    problem
 }
 
 /// Whether one of a target's `methods` accepts more than the configuration does.
@@ -73,25 +94,34 @@ fn is_stale(
     providers: &KeyProviders<'_>,
     name: &TargetName,
     methods: &[OwnMethod],
-    is_standalone: bool,
+    kind: BlockKind,
 ) -> bool {
-    !methods.iter().enumerate().all(|(index, method)| {
-        // A generated block repeats a remote state's key under several metadata keys. Two methods
-        // are known to have the same key only if it comes from keyhost.
-        let repeats_first = matches!(method, OwnMethod::Keyhost(_)) && *method == methods[0];
+    methods.iter().enumerate().any(|(index, method)| {
         let is_remote_primary =
-            matches!(name, TargetName::Remote(_)) && (index == 0 || repeats_first);
+            matches!(name, TargetName::Remote(_)) && has_primary_key(methods, index);
 
-        // keyhost did not generate a block that relies on `keyhost exec`. As in the configuration,
-        // the first method of a remote state is then the user's choice.
-        if is_remote_primary && !is_standalone {
-            return true;
+        // The user wrote this block, and chooses a remote state's first method as freely as in the
+        // configuration. In a generated block, it may be left over from an older configuration.
+        if is_remote_primary && kind == BlockKind::NeedsExec {
+            return false;
         }
 
-        // keyhost cannot judge a key that the configuration lacks. Another module's state may need
-        // one, so a remote state may have it, but not as a fallback.
-        is_accepted(providers, name, method).unwrap_or(is_remote_primary)
+        match judge(providers, name, method) {
+            Judgement::Accepted => false,
+            Judgement::Refused => true,
+            // Another module's state may need a key that this configuration lacks. So a remote
+            // state may have one, but not as a fallback.
+            Judgement::Unknown => !is_remote_primary,
+        }
     })
+}
+
+/// Whether the method at `index` is the first, or repeats its key. A generated block repeats a
+/// remote state's key for each name under which that state may store its metadata.
+fn has_primary_key(methods: &[OwnMethod], index: usize) -> bool {
+    // All methods with keys from elsewhere compare equal, so only keyhost's are known to repeat.
+    let is_keyhost = matches!(methods[index], OwnMethod::Keyhost(_));
+    index == 0 || (is_keyhost && methods[index] == methods[0])
 }
 
 fn methods_of<'a>(outline: &'a Outline, name: &TargetName) -> Option<&'a [OwnMethod]> {
@@ -99,9 +129,8 @@ fn methods_of<'a>(outline: &'a Outline, name: &TargetName) -> Option<&'a [OwnMet
     Some(methods.as_slice())
 }
 
-/// The data for which the block has no target, with the methods that `tofu` uses instead. A plan is
-/// then unencrypted. A remote state that the module may read gets the `default` target's methods,
-/// or is unencrypted without that. The default can be listed twice, which only repeats its check.
+/// The configuration's targets that the block omits, and the default for remote states, with the
+/// methods that `tofu` uses instead. Plans are not checked if the configuration omits them too.
 fn missing_targets(
     outline: &Outline,
     module: &Survey,
@@ -110,10 +139,10 @@ fn missing_targets(
     // The empty name stands for the `default` block of `remote_state_data_sources`.
     let default = TargetName::Remote(String::new());
     let unencrypted = [OwnMethod::Unencrypted];
-    let remote = methods_of(outline, &default).unwrap_or(&unencrypted);
+    let default_methods = methods_of(outline, &default).unwrap_or(&unencrypted);
 
-    // A named target does not cover the instances of its data source, so any data source needs the
-    // default. A child module may have data sources too.
+    // A named target does not cover the instances that `count` or `for_each` gives its data source,
+    // so any data source needs the default. A child module may have data sources too.
     let needs_default = module.has_children || !module.sources.is_empty();
 
     unit.loaded
@@ -124,8 +153,9 @@ fn missing_targets(
         .filter_map(|name| {
             let methods = match &name {
                 TargetName::Plan => &unencrypted,
-                TargetName::Remote(label) if label.is_empty() && needs_default => remote,
-                TargetName::Remote(label) if module.may_have_source(label) => remote,
+                TargetName::Remote(label) if label.is_empty() && needs_default => default_methods,
+                TargetName::Remote(label) if module.may_have_source(label) => default_methods,
+                // `tofu` has no such data in this module.
                 _ => return None,
             };
             Some((name, methods.to_vec()))
@@ -133,27 +163,17 @@ fn missing_targets(
         .collect()
 }
 
-/// Whether the configuration accepts a method of the block for the target `name`, other than as a
-/// forgeable fallback. `None` if it lacks the method's key, or its own target is invalid.
-fn is_accepted(
-    providers: &KeyProviders<'_>,
-    name: &TargetName,
-    method: &OwnMethod,
-) -> Option<bool> {
+/// Compares a method of the block with those that the configuration accepts for the target `name`.
+fn judge(providers: &KeyProviders<'_>, name: &TargetName, method: &OwnMethod) -> Judgement {
     let provider = match method {
         // The block only names the method, and `TF_ENCRYPTION` has to declare it.
-        OwnMethod::Undeclared => return Some(true),
+        OwnMethod::Undeclared => return Judgement::Accepted,
         OwnMethod::Unencrypted => None,
-        OwnMethod::Keyhost(text) => {
-            let address: Address = text.parse().ok()?;
-            Some(
-                providers
-                    .config
-                    .addresses(address.plugin())
-                    .find(|configured| **configured == address)?,
-            )
+        OwnMethod::Keyhost(text) if let Some(address) = configured_provider(providers, text) => {
+            Some(address)
         }
-        _ => return None,
+        // The key comes from elsewhere, or from a key provider that the configuration lacks.
+        _ => return Judgement::Unknown,
     };
 
     // The block encrypts this target even if the configuration has no block for it. `needs_key`
@@ -162,18 +182,31 @@ fn is_accepted(
         needs_key: provider.is_some(),
         ..Circumstances::default()
     };
-    let readers = decide(providers, name, &circumstances, &Migration::None)
-        .ok()?
-        .readers;
-    let forgeable = fallbacks::forgeable_in(providers, name);
+    let Ok(decision) = decide(providers, name, &circumstances, &Migration::None) else {
+        return Judgement::Unknown;
+    };
 
-    Some(readers.iter().any(|key| {
-        if matches!(key, Key::Own(named) if forgeable.contains(&named.address)) {
-            return false;
-        }
-        match provider {
-            Some(address) => key.own_provider() == Some(address),
-            None => key.is_plaintext(),
-        }
-    }))
+    let forgeable = fallbacks::forgeable_in(providers, name);
+    let is_forgeable =
+        |key: &Key| matches!(key, Key::Own(named) if forgeable.contains(&named.address));
+    let is_same = |key: &Key| match &provider {
+        Some(address) => key.own_provider() == Some(address),
+        None => key.is_plaintext(),
+    };
+    if decision
+        .readers
+        .iter()
+        .any(|key| !is_forgeable(key) && is_same(key))
+    {
+        Judgement::Accepted
+    } else {
+        Judgement::Refused
+    }
+}
+
+/// The address in `text`, if the configuration has a block with it.
+fn configured_provider(providers: &KeyProviders<'_>, text: &str) -> Option<Address> {
+    let address: Address = text.parse().ok()?;
+    let mut configured = providers.config.addresses(address.plugin());
+    configured.any(|other| *other == address).then_some(address)
 }
