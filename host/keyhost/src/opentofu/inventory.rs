@@ -46,7 +46,7 @@ use crate::error::{Error, Result};
 use crate::keys::key_provider::key_version::CurrentVersions;
 use crate::keys::migration::Migration;
 use crate::paths::identity;
-use users::{SelectedFile, Use};
+use users::{FileValues, KeyFileUse, SelectedFile};
 
 pub use super::state_resolution::gap::Gap;
 pub use discovery::Skipped;
@@ -287,13 +287,13 @@ impl<'a> Inventory<'a> {
 
     /// How the states of an entry, in any workspace, use a team key file.
     ///
-    /// An entry that cannot be resolved might use the file. It counts as [`Use::Own`] (its own
-    /// configuration has the file), so that commands report the entry and do not skip it.
-    pub(crate) fn use_of(&mut self, entry: &Entry, file: SelectedFile<'_>) -> Use {
-        self.try_use_of(entry, file).unwrap_or(Use::Own)
+    /// An entry that cannot be resolved might use the file. It counts as [`KeyFileUse::Own`] (its
+    /// own configuration has the file), so that commands report the entry and do not skip it.
+    pub(crate) fn use_of(&mut self, entry: &Entry, file: SelectedFile<'_>) -> KeyFileUse {
+        self.try_use_of(entry, file).unwrap_or(KeyFileUse::Own)
     }
 
-    fn try_use_of(&mut self, entry: &Entry, file: SelectedFile<'_>) -> Result<Use> {
+    fn try_use_of(&mut self, entry: &Entry, file: SelectedFile<'_>) -> Result<KeyFileUse> {
         let (server, unit) = match &entry.verdict {
             Verdict::Covered(location) => (location.server, self.resolve(location)?),
             _ => {
@@ -317,7 +317,11 @@ impl<'a> Inventory<'a> {
             && entry.gaps.is_empty()
             && config.depends_on_location()
             && !config.depends_on_workspace();
-        let in_any_variant = !has_settled_values;
-        Ok(file.use_by(agent, &unit, in_any_variant))
+        let values = if has_settled_values {
+            FileValues::Current
+        } else {
+            FileValues::Any
+        };
+        Ok(file.use_by(agent, &unit, values))
     }
 }

@@ -23,7 +23,7 @@ use keyhost_config::module_values::VariableRoles;
 use super::discovery::{Candidate, Found, search};
 use super::locate::{self, Located};
 use super::units::{self, Evaluated};
-use super::users::{SelectedFile, Use};
+use super::users::{KeyFileUse, SelectedFile};
 use super::{Entry, Gap, Inventory, Location, Skipped, Verdict, shared_locations};
 use crate::error::{Result, UnitError};
 use crate::mutex::lock;
@@ -347,7 +347,7 @@ impl Inventory<'_> {
         for entry in entries {
             // A skipped directory can still have a gap, which has to go if it is for another key.
             let is_ignored = matches!(entry.verdict, Verdict::Skipped(_)) && entry.gaps.is_empty();
-            if !is_ignored && self.use_of(entry, SelectedFile::at(&path)) != Use::Own {
+            if !is_ignored && self.use_of(entry, SelectedFile::at(&path)) != KeyFileUse::Own {
                 entry.verdict = Verdict::Skipped(Skipped::OtherKey);
                 entry.gaps.clear();
             }

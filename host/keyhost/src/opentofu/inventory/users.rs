@@ -15,7 +15,7 @@ use crate::paths::{canonical, directory_of};
 
 /// How a module's configurations relate to a key file.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Use {
+pub(crate) enum KeyFileUse {
     /// The module's own configuration has the key file, or might have it.
     Own,
     /// A parent directory's configuration has it, and decrypts the module's states without
@@ -23,13 +23,22 @@ pub(crate) enum Use {
     Inherited,
     /// Only the configuration of a parent directory has the key file, and the module uses that key
     /// only with `--migrate-from parent`.
-    OnRequest,
+    OnlyWithMigration,
     /// The module's own configuration has the key file, but not for states. It may always have
     /// encrypted only plans, or have lost its `state` block. Only the states can tell.
-    Declared,
+    NotForStates,
     /// `TF_ENCRYPTION` has replaced the configuration's settings, which might have the key file.
-    Unseen,
+    Overridden,
     None,
+}
+
+/// Which values count for a `file` attribute that depends on the workspace or a variable.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum FileValues {
+    /// Only the one that the unit's own workspace and variables give it.
+    Current,
+    /// Any, so the attribute counts as a use of every key file.
+    Any,
 }
 
 /// The team key file that a command works on.
@@ -46,27 +55,25 @@ impl<'a> SelectedFile<'a> {
         Self { path, edited: None }
     }
 
-    /// How a unit uses this key file. With `in_any_variant`, a `file` attribute that depends on the
-    /// workspace or a variable counts as a use, because another value could select this file.
-    pub(crate) fn use_by(self, agent: &Agent, unit: &Unit, in_any_variant: bool) -> Use {
+    pub(crate) fn use_by(self, agent: &Agent, unit: &Unit, values: FileValues) -> KeyFileUse {
         let own = agent.session(&unit.loaded);
         let is_used = |session: &Session, methods: &[NamedMethod]| {
             self.edited == Some(session.identity())
                 || methods
                     .iter()
-                    .any(|named| self.is_used_by(session, named, in_any_variant))
+                    .any(|named| self.is_used_by(session, named, values))
         };
 
         // An invalid configuration might use the file.
         let Ok(decision) = own.providers().decide(&TargetName::State) else {
-            return Use::Own;
+            return KeyFileUse::Own;
         };
         let methods: Vec<_> = decision.own().cloned().collect();
         if is_used(&own, &methods) {
-            return Use::Own;
+            return KeyFileUse::Own;
         }
         if unit.loaded.config.is_overridden() {
-            return Use::Unseen;
+            return KeyFileUse::Overridden;
         }
 
         let resolver = &agent.resolver;
@@ -84,16 +91,16 @@ impl<'a> SelectedFile<'a> {
                 .any(|(session, methods)| is_used(session, methods))
         };
         if is_used_with(Migration::None) {
-            Use::Inherited
+            KeyFileUse::Inherited
         } else if is_used_with(Migration::From(OtherMethod::Parent)) {
-            Use::OnRequest
-        } else if !self.is_declared_by(&own, in_any_variant) {
-            Use::None
+            KeyFileUse::OnlyWithMigration
+        } else if !self.is_declared_by(&own, values) {
+            KeyFileUse::None
         } else if own.has_targets() {
-            Use::Declared
+            KeyFileUse::NotForStates
         } else {
             // A configuration that encrypts neither states nor plans is invalid too.
-            Use::Own
+            KeyFileUse::Own
         }
     }
 
@@ -102,25 +109,25 @@ impl<'a> SelectedFile<'a> {
     }
 
     /// Whether a method takes its keys from this key file. Returns `true` if that is unknown.
-    fn is_used_by(self, session: &Session, named: &NamedMethod, in_any_variant: bool) -> bool {
+    fn is_used_by(self, session: &Session, named: &NamedMethod, values: FileValues) -> bool {
         let blocks = &session.providers().blocks;
         blocks
             .team_of_method(named)
-            .is_some_and(|team| self.is_file_of(session, &team, in_any_variant))
+            .is_some_and(|team| self.is_file_of(session, &team, values))
     }
 
     /// Whether a configuration has this key file, other than to read another team's remote states.
-    fn is_declared_by(self, session: &Session, in_any_variant: bool) -> bool {
+    fn is_declared_by(self, session: &Session, values: FileValues) -> bool {
         let blocks = &session.providers().blocks;
         session
             .config()
             .addresses(PluginKind::KeyProvider)
             .filter(|address| blocks.is_team(address) && !blocks.is_only_for_remote_states(address))
-            .any(|team| self.is_file_of(session, team, in_any_variant))
+            .any(|team| self.is_file_of(session, team, values))
     }
 
-    fn is_file_of(self, session: &Session, team: &Address, in_any_variant: bool) -> bool {
-        in_any_variant && session.config().varying_attributes(team).contains(&"file")
+    fn is_file_of(self, session: &Session, team: &Address, values: FileValues) -> bool {
+        values == FileValues::Any && session.config().varying_attributes(team).contains(&"file")
             || TeamBlock::evaluate(&session.providers().blocks, team)
                 .map_or(true, |block| self.has_path(&block.path))
     }

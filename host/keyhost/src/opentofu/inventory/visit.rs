@@ -22,7 +22,7 @@ use std::time::Duration;
 use keyhost_config::workspace;
 use keyhost_secrets::threads;
 
-use super::users::{SelectedFile, Use};
+use super::users::{FileValues, KeyFileUse, SelectedFile};
 use super::{Entry, Gap, Inventory, Location, Verdict};
 use crate::error::{Error, Result, TofuError};
 use crate::mutex::lock;
@@ -296,8 +296,7 @@ impl<'a, T: Send> Visit<'a, T> {
             Ok(unit) => {
                 // The workspace and location are known, so only the file that they select counts.
                 // A key file that only a parent directory's configuration has is not `Own`.
-                let in_any_variant = false;
-                file.use_by(runner.agent(), &unit, in_any_variant) == Use::Own
+                file.use_by(runner.agent(), &unit, FileValues::Current) == KeyFileUse::Own
             }
             Err(_) => true,
         }

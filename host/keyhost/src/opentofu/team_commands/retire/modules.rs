@@ -1,14 +1,14 @@
 //! Finds the workspaces of a module that a retirement affects, and decides whether those that
 //! cannot be examined block it.
 //!
-//! That depends on the module's [`Use`] of the key file:
+//! That depends on the module's [`KeyFileUse`] of the key file:
 //!
 //! | Use | The module has the key file | An obstacle |
 //! |---|---|---|
 //! | `Own`, `Inherited` | For states, in its own or a parent's configuration | Blocks |
-//! | `Unseen` | Possibly, in settings that `TF_ENCRYPTION` has replaced | Blocks |
-//! | `OnRequest` | Only with `--migrate-from parent`, as it has its own key | Warns at most |
-//! | `Declared` | In its configuration, but not for states | Warns |
+//! | `Overridden` | Possibly, in settings that `TF_ENCRYPTION` has replaced | Blocks |
+//! | `OnlyWithMigration` | For `--migrate-from parent`, beside its own key | Warns at most |
+//! | `NotForStates` | In its configuration, but not for states | Warns |
 //!
 //! An *obstacle* is an error, or a [`Gap`]: evidence that the search may have missed a state. The
 //! use is first worked out for the module as a whole, for any workspace and variables, and then for
@@ -23,7 +23,7 @@ use keyhost_secrets::shown_text::sanitize;
 use super::Retirement;
 use super::state::WorkspaceState;
 use crate::error::{Error, Result};
-use crate::opentofu::inventory::users::Use;
+use crate::opentofu::inventory::users::KeyFileUse;
 use crate::opentofu::inventory::{Entry, Gap, Inventory, Location, Verdict};
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::state_resolution::gap::Sign;
@@ -60,13 +60,16 @@ impl Retirement<'_> {
         let name = module_name(&source);
         let usage = inventory.use_of(&entry, self.selected_file());
         let obstacles = match usage {
-            Use::None => return None,
+            KeyFileUse::None => return None,
             // The states cannot be judged without the settings that were replaced.
-            Use::Unseen => Obstacles {
+            KeyFileUse::Overridden => Obstacles {
                 gaps: vec![Gap::new(&source, Sign::Overridden)],
                 failure: None,
             },
-            Use::Own | Use::Inherited | Use::OnRequest | Use::Declared => {
+            KeyFileUse::Own
+            | KeyFileUse::Inherited
+            | KeyFileUse::OnlyWithMigration
+            | KeyFileUse::NotForStates => {
                 self.examine_module(inventory, entry.verdict, entry.gaps, &name)
             }
         };
@@ -74,8 +77,8 @@ impl Retirement<'_> {
         // A state that was found to need an earlier generation has become a blocker in any case.
         // What remains is whether those that could not be examined block too.
         match usage {
-            Use::OnRequest => return self.own_key_warning(&name, obstacles),
-            Use::Declared => return self.plans_only_warning(&name, obstacles),
+            KeyFileUse::OnlyWithMigration => return self.own_key_warning(&name, obstacles),
+            KeyFileUse::NotForStates => return self.plans_only_warning(&name, obstacles),
             _ => {}
         }
 
@@ -85,7 +88,9 @@ impl Retirement<'_> {
         }
         for mut blocker in blockers {
             // The usual advice assumes that the module uses keyhost, which a *neighbour* does not.
-            if usage != Use::Unseen && is_neighbour(&inventory.lookup(&entry.directory), &source) {
+            if usage != KeyFileUse::Overridden
+                && is_neighbour(&inventory.lookup(&entry.directory), &source)
+            {
                 blocker = blocker.without_help().help(self.neighbour_advice());
             }
             self.blockers.push(blocker);
@@ -190,7 +195,7 @@ impl Retirement<'_> {
         let selected = agent
             .environment()
             .workspace(self.key.providers.config.directory());
-        let is_own = |unit| self.use_by(agent, &unit) == Use::Own;
+        let is_own = |unit| self.use_by(agent, &unit) == KeyFileUse::Own;
         if !affected.is_empty() || !module.unit(&selected).is_ok_and(is_own) {
             return Ok(());
         }

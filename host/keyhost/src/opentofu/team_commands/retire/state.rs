@@ -21,7 +21,7 @@ use crate::keys::state::fallbacks;
 use crate::keys::team::TeamBlock;
 use crate::keys::team::file::KeyFile;
 use crate::opentofu::agent::{Agent, Session};
-use crate::opentofu::inventory::users::Use;
+use crate::opentofu::inventory::users::{FileValues, KeyFileUse};
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::state_resolution::resolver::Unit;
 use crate::opentofu::status::{Status, own_block};
@@ -47,13 +47,13 @@ impl Retirement<'_> {
         let agent = module.runner.agent();
         let unit = module.unit(workspace)?;
         let usage = self.use_by(agent, &unit);
-        if usage == Use::None {
+        if usage == KeyFileUse::None {
             return Ok(WorkspaceState::Unaffected);
         }
 
         let session = agent.session(&unit.loaded);
         let status = module.compare(workspace, &session)?;
-        if usage == Use::Declared {
+        if usage == KeyFileUse::NotForStates {
             self.examine_without_state_block(name, &status, &session);
         } else if status.is_foreign {
             // This is set only for a neighbour's state whose metadata shows no team key.
@@ -75,9 +75,9 @@ impl Retirement<'_> {
     }
 
     /// How a state uses this key file with its own variables and workspace, and no others.
-    pub(super) fn use_by(&self, agent: &Agent, unit: &Unit) -> Use {
-        let in_any_variant = false;
-        self.selected_file().use_by(agent, unit, in_any_variant)
+    pub(super) fn use_by(&self, agent: &Agent, unit: &Unit) -> KeyFileUse {
+        self.selected_file()
+            .use_by(agent, unit, FileValues::Current)
     }
 
     /// The configuration has this key, but not for states. It may always have encrypted only plans,
