@@ -57,8 +57,7 @@ use snapshot::{Snapshot, take_snapshot};
 use spare_copy::SpareCopy;
 use uncommitted::uncommitted_generation;
 
-/// The maximum number of attempts to rewrite a state. More than one may be needed, because an apply
-/// can replace the state between the write and its verification.
+/// A rewrite is repeated because an apply can replace the state before it is verified.
 const ATTEMPTS: usize = 3;
 
 /// How often a rekey starts again because a file has changed. A token file that is renewed every
@@ -142,7 +141,6 @@ impl Goal {
     }
 }
 
-/// The result of a `tofu` command that rewrites a state.
 enum Write {
     Done,
     NoState,
@@ -189,7 +187,6 @@ impl Module<'_> {
                 return result;
             }
 
-            // Start again, with all checks, if a file has changed.
             let may_restart = restarts < MAXIMUM_RESTARTS && !terminal::is_interrupted();
             if !may_restart || !self.has_reloaded(&unit) {
                 return result;
@@ -487,8 +484,7 @@ impl Module<'_> {
 
         let suffix = hex::encode(random::bytes(16).map_err(failure)?);
         let address = format!("keyhost_rekey.none_{suffix}");
-        // The lock options override those that a wrapper of `tofu` adds. `observe` does the
-        // waiting.
+        // The lock options override those of a `tofu` wrapper. `observe` does the waiting.
         let arguments = [
             "state",
             "rm",

@@ -180,7 +180,7 @@ impl Module<'_> {
     }
 
     /// Adds the settings that would accept forged data, even if the workspace has no state, because
-    /// an attacker could plant one there. [`Status::fallback_problems`] promises that they are last.
+    /// an attacker could plant one there. [`Status::fallback_problems`] says that they are last.
     fn review_fallbacks(&self, unit: &Unit, providers: &KeyProviders<'_>, status: &mut Status) {
         let forgeable = fallbacks::forgeable(providers);
         let mut problems: Vec<_> = forgeable.iter().map(fallbacks::describe).collect();
@@ -236,7 +236,6 @@ impl Module<'_> {
         Ok(())
     }
 
-    /// Adds the findings about the configured team key, whose block is at `address`.
     fn review_team(
         &self,
         providers: &KeyProviders<'_>,
@@ -403,7 +402,6 @@ fn is_guarded(working: &Path) -> bool {
         || guard::own_method(&Outline::read(working, &Inputs::default())).is_some()
 }
 
-/// The problem of a state that does not use the current generation of `team`.
 fn other_generation(team: &Team, readers: &Readers) -> String {
     let file = team.block.name();
     let current = team.file.contents.current().reference.number;
@@ -512,7 +510,6 @@ impl Status {
         }
     }
 
-    /// Sets [`Status::team`], if the key file of `team` has the state's generation.
     fn add_team(&mut self, team: &Team, is_strict: bool) {
         let contents = &team.file.contents;
         let Some(reference) = self.readers.generation else {

@@ -84,8 +84,7 @@ impl Evidence<'_> {
         Ok((locations, gaps))
     }
 
-    /// The locations and gaps of a module that has declarations. Unused files are judged by adding
-    /// them to the `first` one.
+    /// Unused files are judged by adding them to the `first` declaration.
     fn locations_of_declarations(
         &self,
         first: &Declaration,

@@ -74,8 +74,7 @@ impl Inventory<'_> {
             }
         }
 
-        // Judging starts servers, so only now can each learn the configuration that the command's
-        // variables are meant for.
+        // Judging starts servers, so they can be told only now.
         for server in &self.servers {
             lock(&server.agent().named_config).clone_from(&named_config);
         }
@@ -264,7 +263,6 @@ impl Inventory<'_> {
         Ok(self.judge_locations(server, located))
     }
 
-    /// Judges the units that no earlier search has listed.
     fn judge_units(
         &mut self,
         top: &Path,
@@ -306,8 +304,7 @@ impl Inventory<'_> {
         judged
     }
 
-    /// Returns a verdict for each location. A location is covered only if its configuration can be
-    /// resolved.
+    /// A location is covered only if its configuration can be resolved.
     fn judge_locations(&self, server: usize, located: Located) -> Judged {
         let Located {
             locations,
@@ -402,8 +399,7 @@ struct Progress {
     outputs: Outputs,
     /// The local sources of Terragrunt units.
     sources: BTreeSet<PathBuf>,
-    /// The absolute paths of the directories that were already examined and not skipped, so
-    /// that none is listed twice.
+    /// The directories that were judged and not skipped, so that none is listed twice.
     listed: BTreeSet<PathBuf>,
 }
 

@@ -141,7 +141,6 @@ impl Inventory<'_> {
     }
 }
 
-/// A module whose backend is configured, with the workspaces to visit.
 struct Opened<'a> {
     module: Module<'a>,
     workspaces: Vec<String>,
@@ -155,9 +154,7 @@ type Report<'a, T> = dyn FnMut(Visited<T>) -> ControlFlow<()> + Send + 'a;
 /// state that was not started.
 type Output<'a, T> = (InOrder<Option<Visited<T>>>, &'a mut Report<'a, T>);
 
-/// What the threads of one [`Inventory::visit`] share.
 struct Visit<'a, T> {
-    /// One for each of [`Inventory::servers`].
     runners: Vec<Runner<'a>>,
     schedule: &'a Schedule<'a>,
     jobs: usize,
@@ -381,8 +378,7 @@ struct Position {
 struct InOrder<T> {
     /// The `(entry, part)` that has to be returned next.
     next: (usize, usize),
-    /// The values that `add` has not returned yet, keyed by `(entry, part)`. Each is stored with
-    /// the `parts` of its `Position`.
+    /// The values by `(entry, part)`, each with the `parts` of its `Position`.
     waiting: BTreeMap<(usize, usize), (T, usize)>,
 }
 
@@ -420,7 +416,7 @@ enum Purpose {
     State(String),
 }
 
-/// Limits how many `tofu` processes run at once, and allows only one per state.
+/// Limits how many jobs run at once.
 struct Slots {
     usage: Mutex<Usage>,
     changed: Condvar,
@@ -431,7 +427,6 @@ struct Usage {
     taken: BTreeSet<Purpose>,
 }
 
-/// Frees its slot when dropped.
 struct Slot<'a> {
     slots: &'a Slots,
     purpose: Purpose,
@@ -451,7 +446,6 @@ impl Slots {
         self.changed.notify_all();
     }
 
-    /// Waits until a slot is free and no other job has the same purpose.
     fn take(&self, purpose: Purpose) -> Slot<'_> {
         let mut usage = self
             .changed

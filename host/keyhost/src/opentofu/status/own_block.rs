@@ -35,7 +35,6 @@ enum BlockKind {
     NeedsExec,
 }
 
-/// What the configuration says about one method of the block.
 enum Judgement {
     Accepted,
     /// The target does not have it, or only as a forgeable fallback.
@@ -204,7 +203,6 @@ fn judge(providers: &KeyProviders<'_>, name: &TargetName, method: &OwnMethod) ->
     }
 }
 
-/// The address in `text`, if the configuration has a block with it.
 fn configured_provider(providers: &KeyProviders<'_>, text: &str) -> Option<Address> {
     let address: Address = text.parse().ok()?;
     let mut configured = providers.config.addresses(address.plugin());

@@ -83,8 +83,7 @@ impl Evidence<'_> {
             (_, Ok((backend, _))) if backend.missing.is_some() => {
                 ModuleBlockContent::BackendFile(placeholder())
             }
-            // The block cannot be evaluated, and not for lack of a variable, so it must be
-            // bypassed.
+            // The block fails, and not for lack of a variable, so it must be bypassed.
             (_, Err(_)) if !self.has_backend_variables() => ModuleBlockContent::Everything,
             // Variables select the location.
             _ => ModuleBlockContent::VariablesFile(

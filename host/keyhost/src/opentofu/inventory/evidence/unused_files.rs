@@ -54,8 +54,7 @@ impl Evidence<'_> {
             .collect()
     }
 
-    /// A gap for each unused file that, added to the `first` declaration, does not lead to a
-    /// declared location. A file with only credentials or options causes none.
+    /// A file with only credentials or options leads to a declared location, and causes no gap.
     pub(super) fn unused_file_gaps(&self, first: &Declaration, locations: &[Location]) -> Vec<Gap> {
         let variables = self.unused_variables_files(first);
         let kinds = [
@@ -110,7 +109,6 @@ impl Evidence<'_> {
             .collect()
     }
 
-    /// The files beside those of a declaration's `var_files` that are inside the module.
     fn beside_var_files(&self, declaration: &Declaration) -> BTreeSet<PathBuf> {
         let source = self.module.source;
         declaration
