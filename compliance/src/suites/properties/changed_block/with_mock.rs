@@ -18,10 +18,8 @@ use std::iter;
 use keyhost_policy::descriptor::Attribute;
 use serde_json::Value;
 
-use super::{
-    EXPECTED, Edit, Generated, UNREADABLE, contains_mock_address, differs_in_parameters,
-    reading_problem,
-};
+use super::edit::{EXPECTED, Edit, NextKey, UNREADABLE, differs_in_parameters};
+use super::{Generated, contains_mock_address};
 use crate::generator::{KeySource, Probe, Recipe, Refusal, TrialBlock, Written};
 use crate::recorded::Changes;
 
@@ -51,7 +49,8 @@ struct MainData<'a> {
     probe: Probe<'a>,
     block: &'a TrialBlock,
     written: Written,
-    /// The key as the main block recovers it, which may be by another recipe.
+    /// The key as the main block reads it, with which other reads are compared. Its recipe need not
+    /// be that of `written`.
     recovered: KeySource,
     /// Whether a new key is the same for the same random bytes. A service may generate its own.
     is_repeatable: bool,
@@ -106,7 +105,8 @@ impl<'a> MainData<'a> {
     /// harmless. Another key is not reported here, because the secret has changed too.
     fn try_other_identities(&self, attribute: &Attribute, changes: &mut Changes) {
         for block in self.other_identities(attribute).take(MAXIMUM_VALUES) {
-            // Past the deadline, the offline edits that would rely on this are left out too.
+            // This result serves to excuse the attribute's offline edits. Those have the same
+            // deadline, and mark the attribute as unfinished if they are left out.
             if !self.probe.is_late() && new_key(&self.probe, block).is_some() {
                 let read = self.probe.read(block, self.written.metadata.as_deref());
                 self.record_reading(attribute, &read, changes);
@@ -161,7 +161,7 @@ impl<'a> MainData<'a> {
             metadata: self.written.metadata.as_deref(),
             key: &self.recovered,
             after: after.clone(),
-            next_key: Some(&next.key),
+            next_key: NextKey::Known(&next.key),
         };
         let read = self.probe.read(after, edit.metadata);
         self.record_reading(attribute, &read, changes);
@@ -173,7 +173,8 @@ impl<'a> MainData<'a> {
         if !is_lost && changes.affects_reading(name) {
             return;
         }
-        let Some(problem) = reading_problem(&edit, &read) else {
+        // A read that still gives the same key is no loss, whatever its recipe.
+        let Some(problem) = edit.reading_problem(&read) else {
             return;
         };
 
@@ -197,7 +198,8 @@ fn new_key(probe: &Probe<'_>, block: &TrialBlock) -> Option<Written> {
     probe.run(block).ok()?.written
 }
 
-/// Whether two keys have the same derivation steps and secrets. Unlike `==`, this derives no key.
+/// Whether two keys have the same derivation steps and secrets. If they do not, `==` may go on to
+/// derive both keys and compare their bytes, which is slow.
 fn has_same_recipe(key: &KeySource, other: &KeySource) -> bool {
     match (key, other) {
         (KeySource::Recipe(key), KeySource::Recipe(other)) => {
@@ -215,7 +217,8 @@ fn takes_parameter_from_block(attribute: &Attribute, edit: &Edit<'_>, read: &Key
 
     // The edit may name another secret of the service, which may come with its own length or cost.
     // So the block is certainly the source only if a parameter changes from the attribute's old
-    // value to its new one, at the same position in both recipes.
+    // value to its new one. Only parameters at the same position in both lists are compared, even
+    // if the recipes have different steps.
     if !key.has_same_secrets(read) {
         let before = edit.before.value(attribute).map(spelling);
         let after = edit.after.value(attribute).map(spelling);
@@ -223,8 +226,9 @@ fn takes_parameter_from_block(attribute: &Attribute, edit: &Edit<'_>, read: &Key
             .any(|(old, new)| old != new && Some(old) == before && Some(new) == after);
     }
 
-    // `differs_in_parameters` excuses another label, but counts another length of a salt. With the
-    // `choose_keys` grant, a salt may be a label that selects the key, so that alone is no loss.
+    // `differs_in_parameters` means the same labels (HKDF's `info`), but another cost, hash, key
+    // length or salt length. With the `choose_keys` grant, a salt may itself be a label that
+    // selects the key, so the recipes must differ in more than their salts.
     let without_salts = |recipe: &Recipe| -> Vec<_> {
         recipe
             .outline()
