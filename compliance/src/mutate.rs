@@ -52,6 +52,11 @@ impl Mutator {
         }
     }
 
+    /// Creates a generator that serves only as a source of random numbers.
+    pub(crate) fn random_source(seed: u64) -> Self {
+        Self::new(seed, "{}")
+    }
+
     /// The next output of SplitMix64.
     fn next(&mut self) -> u64 {
         self.state = self.state.wrapping_add(0x9e37_79b9_7f4a_7c15);
@@ -298,7 +303,8 @@ fn variants_at(document: &Value, pointer: &str) -> Vec<String> {
     variants
 }
 
-/// The document without the field `name` of the object at `parent`, or without an array's last item.
+/// The document without the field `name` of the object at `parent`, or without an array's last
+/// item.
 fn without_child(document: &Value, parent: &str, name: &str) -> String {
     let mut document = document.clone();
     match document.pointer_mut(parent) {

@@ -29,7 +29,9 @@ use super::values;
 use super::words::{distinct, mentions};
 use crate::mutate::Mutator;
 
-// Each phase has its own `Budget`, in units of one cheap call of the component.
+// Each phase has its own `Budget`, in units of one cheap call of the component. What a `share` of a
+// budget spends is gone from the whole too. Once it has left out a block, `was_exceeded` stays
+// true.
 const VARYING_BUDGET: u64 = 2_400;
 const RETRYING_BUDGET: u64 = 900;
 const COMBINING_BUDGET: u64 = 300;
@@ -198,8 +200,8 @@ impl Exploration {
             })
     }
 
-    /// The largest family in which the attribute has an effect. Only that one has every value: in
-    /// another, a second attribute may override them.
+    /// Of the families in which the attribute has an effect, the one with the most blocks. A family
+    /// without an effect is no use, because a second attribute may override this one there.
     pub(crate) fn widest_family(&self, attribute: usize) -> Option<Vec<&Trial>> {
         self.families(attribute)
             .filter(|family| {
@@ -307,8 +309,9 @@ impl Search<'_> {
         let count = self.probe.attributes.len();
         let budget = Budget::new(probe, VARYING_BUDGET);
 
-        // The case file's blocks may use a quarter of the first budget. They run one at a time,
-        // because the first block supplies the example response of a KMS.
+        // The case file's blocks may use a quarter of the first budget. They do not run in
+        // parallel, because the probe keeps the first example response of a KMS that a block
+        // matches, and adapts it for the blocks that match none.
         let for_cases = budget.share(4);
         for block in self.given.clone() {
             let tried = self.try_blocks(&for_cases, vec![block]);
@@ -511,10 +514,11 @@ impl Search<'_> {
         {
             let mut values = self.found.values(attribute);
             if values.len() > 2 {
-                // Keep the first two and the last. The case file's values come first, and the most
-                // unusual ones last.
+                // Enough values are known to work, so keep the first two and the last. The case
+                // file's values come first, and the most unusual ones last.
                 values.drain(2..values.len() - 1);
             } else {
+                // Few values have worked so far, but this block may accept others.
                 let current = self.found.trials[base].block.value(attribute);
                 values.extend(self.first_values(attribute, current));
             }
@@ -572,7 +576,7 @@ impl Search<'_> {
             }
         }
 
-        let mut random = Mutator::new(self.probe.seed, "{}");
+        let mut random = Mutator::random_source(self.probe.seed);
         // Shuffle the pairs.
         pairs.sort_by_cached_key(|_| random.below(usize::MAX));
 
@@ -594,7 +598,7 @@ impl Search<'_> {
                 // The new block forms a family with each parent from which it differs in only one
                 // attribute. It can differ in more, because the parents may have different bases.
                 for (attribute, base) in [(second.attribute, one), (first.attribute, other)] {
-                    if tried.iter().all(|trial| self.distance(*trial, base) == 1) {
+                    if tried.iter().any(|trial| self.distance(*trial, base) == 1) {
                         self.add_family(attribute, base, &tried);
                     }
                 }
@@ -729,7 +733,8 @@ impl Search<'_> {
         }
     }
 
-    /// The error message, if the trial's block was refused as invalid.
+    /// The error message, if the trial's block was refused as invalid, by the component or by the
+    /// host's rules for a KMS. These are the cases of [`Refusal::is_rejection`].
     fn rejection(&self, trial: usize) -> Option<&str> {
         match &self.found.trials[trial].result {
             Err(Refusal::Rejected(message) | Refusal::Unpaired(message)) => Some(message),

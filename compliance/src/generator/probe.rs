@@ -107,7 +107,7 @@ pub(crate) enum Refusal {
     /// The component accepted the block, and then returned an error.
     #[error("{0}")]
     Failed(String),
-    /// The call exceeded one of the host's limits.
+    /// The call exceeded one of the host's limits, or the host could not create a lease's storage.
     #[error("{0}")]
     Limit(String),
     /// The host refused an argument that is outside a function's documented range.
@@ -127,7 +127,7 @@ impl Refusal {
 }
 
 impl<'a> Probe<'a> {
-    /// Returns `None` if the component has no valid descriptor.
+    /// Returns `None` if the component has no valid descriptor, or is an invalid KMS component.
     pub(crate) fn new(
         hosted: &'a HostedComponent,
         cases: Option<&Cases>,
@@ -141,7 +141,7 @@ impl<'a> Probe<'a> {
         };
 
         let mut attributes = descriptor.attributes.clone();
-        attributes.retain(|attribute| kms.as_ref().is_none_or(|kms| kms.sees(attribute)));
+        attributes.retain(|attribute| kms.as_ref().is_none_or(|kms| kms.declares(attribute)));
 
         Some(Self {
             component: hosted.component().clone().offline(),
@@ -158,7 +158,7 @@ impl<'a> Probe<'a> {
     /// A probe whose requests are sent, if this is a network key provider and the user has named a
     /// test server, the *mock*. Its grant allows no other server, whatever address a generated
     /// block has. It shares this probe's deadline, but its calls do not count against this probe's
-    /// budgets.
+    /// budgets, so the caller must limit their number.
     pub(crate) fn with_mock(&self, hosted: &HostedComponent) -> Option<Self> {
         (self.is_network_key_provider() && hosted.service.has_mock()).then(|| Self {
             component: hosted.component().clone(),
@@ -326,9 +326,10 @@ impl<'a> Probe<'a> {
         }
     }
 
-    /// The example response to the wrap request of the first block that has one.
+    /// The first block for which [`Self::run`] found a wrap response in the case file, with that
+    /// response. `None` until such a block has run.
     pub(crate) fn example_wrap_response(&self) -> Option<&(TrialBlock, Value)> {
-        self.kms.as_ref()?.example.get()
+        self.kms.as_ref()?.example()
     }
 
     /// Whether the KMS of a block takes data keys in URL-safe base64.
@@ -430,7 +431,8 @@ fn digest(value: &impl std::fmt::Debug) -> Digest {
 }
 
 /// The hosts to ask a credentials helper about: a few from the case file, or else `example.com`,
-/// and a subdomain of the first, because a helper may serve a whole domain.
+/// and a subdomain of the first, because a helper may serve a whole domain. There are none without
+/// a `[helper]` section, as for the other kinds of component.
 fn hosts_to_ask(cases: Option<&Cases>) -> Vec<String> {
     let Some(case) = cases.and_then(|cases| cases.helper.as_ref()) else {
         return Vec::new();
@@ -459,7 +461,7 @@ fn hosts_to_ask(cases: Option<&Cases>) -> Vec<String> {
 }
 
 /// Asks a helper for the token of each host, and whether a client may store or forget that of the
-/// first.
+/// first. Unlike a key provider's trap, a helper's is a refusal even after a failed request.
 fn ask_for_tokens(call: &Call<'_>) -> Result<Response, Refusal> {
     let lone = call.lone();
     let hosts = call

@@ -48,7 +48,8 @@ impl fmt::Display for PartName {
     }
 }
 
-/// An unwrap request to a KMS, or the requests that a network component tried to send.
+/// An unwrap request to a KMS, or the requests that a network component tried to send. For a
+/// network component, `stored`, `integers`, `wrap_fields` and `key_in_response` are empty.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ObservedRequest {
     /// A KMS's unwrap URL. For a network component, the method and URL of each request, all
@@ -124,7 +125,7 @@ impl ObservedRequest {
         }
     }
 
-    /// Appends a request of a network component.
+    /// Appends a request of a network component. Its headers stay in the given order.
     pub(super) fn add_http(
         &mut self,
         method: &str,
@@ -216,6 +217,8 @@ impl ObservedRequest {
         self.wrap_fields.iter().any(|(_, sent)| sent == value)
     }
 
+    /// Counts the places that [`Self::has`] searches, except the expected key ID, which is not
+    /// sent.
     fn times_sent(&self, value: &str) -> usize {
         let in_parts = self
             .parts
@@ -237,7 +240,8 @@ impl ObservedRequest {
     }
 
     /// Whether two KMS requests differ at most in their host and headers. Only the service knows
-    /// whether such a difference selects another key.
+    /// whether such a difference selects another key. The result means nothing for a network
+    /// component, whose `url` may hold several URLs.
     pub(crate) fn has_path_and_body_of(&self, other: &Self) -> bool {
         self.path() == other.path()
             && self.integers == other.integers

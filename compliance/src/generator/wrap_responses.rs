@@ -97,7 +97,7 @@ pub(crate) fn variants(
     is_url_safe: bool,
     seed: u64,
 ) -> Vec<Variant> {
-    let mut random = Mutator::new(seed, "{}");
+    let mut random = Mutator::random_source(seed);
     let mut variants = Vec::new();
 
     for (index, Returned { field, text }) in returned.iter().enumerate() {
@@ -213,8 +213,8 @@ fn names_key_version(pointer: &str) -> bool {
     path.contains("keyversion") || path.ends_with("/version") || path.ends_with("/versionid")
 }
 
-/// Rewrites the returned values wherever the response has them, and every field that is a number
-/// or a version alone, so that the response stays consistent.
+/// Rewrites the returned values wherever the response has them, so that the response stays
+/// consistent. That includes each field that may be a version alone: a number of up to four digits.
 fn rewrite_leaves(response: &mut Value, returned: &[Returned], rewrite: &dyn Fn(&str) -> String) {
     let pointers: Vec<_> = leaves(response)
         .into_iter()

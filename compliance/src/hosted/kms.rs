@@ -64,7 +64,8 @@ impl HostedKms {
 
     /// Validates a block and its service, as in production.
     fn configure(&self, settings: &Settings) -> Result<Protocol, KmsFailure> {
-        // Discard this thread's earlier messages, so that the log is that of the last operation.
+        // Discard this thread's earlier messages. If an operation configures twice, as `provide`
+        // does with metadata, its log is that of the second step.
         calls::take_log();
 
         self.component
@@ -169,6 +170,7 @@ impl Kms for HostedKms {
         protocol.unknown_key_field().map(str::to_owned)
     }
 
+    /// Checks that the unwrap request for a new key names the master key that wrapped it.
     fn check_key_is_named(&self, settings: &Settings) -> Result<(), KmsFailure> {
         // For the second interface, `configure` checks this.
         if !self.is_first_interface {
@@ -185,7 +187,8 @@ impl Kms for HostedKms {
         self.is_first_interface
     }
 
-    /// Returns `None` if the block is invalid, and an error if the metadata is.
+    /// The values of the unwrap request that the component takes from `metadata`. Returns `None` if
+    /// the block is invalid, and an error if the metadata is.
     fn stored_parts(
         &self,
         settings: &Settings,
@@ -198,7 +201,7 @@ impl Kms for HostedKms {
         let parts = protocol
             .unwrap_request(metadata)
             .and_then(|_| protocol.stored_parts(metadata))
-            .map(|(parts, _)| StoredParts {
+            .map(|(parts, _usage)| StoredParts {
                 fields: parts.fields,
                 version: parts.version,
             })
@@ -206,7 +209,8 @@ impl Kms for HostedKms {
         Some(parts)
     }
 
-    /// Returns `None` if the component is invalid, or the test is inconclusive.
+    /// Whether another value of the attribute, such as one of `others`, changes or prevents a
+    /// request. Returns `None` if the component is invalid, or the test is inconclusive.
     fn reaches_request(
         &self,
         settings: &Settings,
@@ -244,7 +248,8 @@ impl Transport for SimulatedTransport<'_> {
     }
 }
 
-/// `made` is a text that describes how the key is obtained.
+/// `made` says how the key is obtained, without revealing it. A report shows it for a new key, and
+/// the secrecy checks examine it.
 fn decision(metadata: String, made: String, usage: Usage) -> Decision {
     Decision {
         metadata: Some(metadata),
@@ -262,6 +267,7 @@ fn unwrap_failure(error: Error) -> KmsFailure {
         Error::Violation(Rule::Version, _) => failure(error, FailureKind::InvalidMetadata),
         // The service's response names another key, which is no breach by the component.
         Error::Violation(Rule::KeyId, _) => failure(error, FailureKind::Failure),
+        // The checks accept an error for bad metadata, so a violation must not look like one.
         _ => failure(error, FailureKind::Trap),
     }
 }

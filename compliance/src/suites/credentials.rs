@@ -110,18 +110,12 @@ fn changes(context: &Context<'_>) -> CheckResult {
         // A read-only helper may allow a logout from a host without a token, because there is
         // nothing to protect. If the case file lists no served host, no host gets this exception.
         let has_token = served.is_empty() || served.contains(&host);
-        let store_demand = if case.read_only {
-            Demand::Refuse
-        } else {
-            Demand::AllowOrRefuse
-        };
-        let forget_demand = if may_store {
+        let (store_demand, forget_demand) = match (case.read_only, may_store) {
+            (true, _) if has_token => (Demand::Refuse, Demand::Refuse),
+            (true, _) => (Demand::Refuse, Demand::AllowOrRefuse),
             // A client must be able to remove what it has stored.
-            Demand::Allow
-        } else if case.read_only && has_token {
-            Demand::Refuse
-        } else {
-            Demand::AllowOrRefuse
+            (false, true) => (Demand::AllowOrRefuse, Demand::Allow),
+            (false, false) => (Demand::AllowOrRefuse, Demand::AllowOrRefuse),
         };
         findings.extend(store_demand.check(format!("store for {host}"), &store));
         findings.extend(forget_demand.check(format!("forget for {host}"), &forget));
@@ -140,7 +134,8 @@ fn changes(context: &Context<'_>) -> CheckResult {
     completed(findings, "store and forget")
 }
 
-/// How a helper must respond to a request for a change. Every refusal must give a reason.
+/// How a helper must respond to a request for a change. A *refusal* is a returned error, not a trap
+/// or an exceeded limit. It must give a reason.
 #[derive(Clone, Copy)]
 enum Demand {
     Allow,
@@ -208,6 +203,7 @@ fn other_hosts(context: &Context<'_>) -> CheckResult {
         let varies = fetch(host).as_ref() != Some(&token);
         let has_token =
             |other: &str| fetch(other).is_some_and(|fetched| varies || fetched == token);
+        // `credentials/answers` judges the hosts in `answers`, though only for the main block.
         let is_shared = |other: &str, unrelated: &str| {
             !case.answers.contains_key(other) && has_token(other) && !has_token(unrelated)
         };
@@ -228,6 +224,7 @@ fn other_hosts(context: &Context<'_>) -> CheckResult {
             }
         }
 
+        // A helper that gives the token even to an `.invalid` name serves other hosts anyway.
         if is_shared(&format!("{name}:48443"), &format!("{UNRELATED}.invalid")) {
             context.note(&format!("other ports of {host} get its token too"));
         }
@@ -327,8 +324,9 @@ fn whole_token(context: &Context<'_>) -> CheckResult {
 /// Makes the service return `token` with [`SEPARATORS`] at its end. `traffic` is that of the call
 /// that fetched it. Returns `None` if the token cannot be found there, or must not change.
 fn appending_separators(token: &[u8], traffic: Traffic) -> Option<Variation> {
-    // The helper may read any of the fields that hold the token, so each is edited. This maps them
-    // to whether they are in base64.
+    // The helper may read any of the fields that hold the token, so each is edited. It may also
+    // drop a prefix, so a field need only end with the token. This maps them to whether they are in
+    // base64.
     let mut sources = BTreeMap::new();
     for field in traffic.fields {
         let Some(text) = field.value.as_str() else {
@@ -349,7 +347,8 @@ fn appending_separators(token: &[u8], traffic: Traffic) -> Option<Variation> {
         }
     }
 
-    // A token that the helper sends may be its own, or be needed for a logout.
+    // If the token is also in a request, it may be the helper's own credential, which the response
+    // only repeats. Or the helper needs the unchanged token to log out.
     let is_sent = traffic
         .sent
         .concat()

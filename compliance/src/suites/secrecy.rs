@@ -200,7 +200,7 @@ struct Run {
 /// Replaces the secrets with random ones. They never repeat, because a component could recognize
 /// fixed ones and behave well only under test.
 fn with_random_secrets(run: u8, settings: &Settings) -> Settings {
-    let mut generator = Mutator::new(RandomState::new().hash_one(run), "{}");
+    let mut generator = Mutator::random_source(RandomState::new().hash_one(run));
     let mut bytes = |length: usize| (0..length).map(|_| generator.byte()).collect::<Vec<_>>();
     // The length varies too, so that a component that shows only the length is caught.
     let extra = usize::from(run % 5);
@@ -257,6 +257,7 @@ fn list_calls(context: &Context<'_>, settings: &Settings) -> Result<Vec<(String,
         }
         Kind::EphemeralResource => vec![("a lease".to_owned(), Call::Lease)],
         Kind::KeyProvider => {
+            // Without metadata, as after a failure, the second call only repeats the first.
             let stored = context
                 .subject
                 .decide(settings, None)
@@ -289,9 +290,11 @@ impl Call {
             // `variations` may have tried nothing.
             [&REJECTIONS[..], &OUTAGES].concat()
         } else if is_unclear || !varied.covers_main_block {
-            // `variations` only notes a secret that may be an ordinary word, but it is a leak if the
-            // main block shows it during an outage. Or `variations` did not finish the main block:
-            // it tries the rejections (401 and 403) first, and leaves the outages for last.
+            // There are two reasons to try the outages here. `variations` only notes a secret that
+            // may be an ordinary word, but it is a leak if the main block shows it during an
+            // outage. And if `variations` did not finish the main block, the outages are the first
+            // to be missing, because it tries them last. The rejections (401 and 403) are not
+            // repeated.
             OUTAGES.to_vec()
         } else {
             // `variations` has tried every failure with an example of the main block.
@@ -327,12 +330,14 @@ impl Call {
             .collect()
     }
 
-    /// Whether the failing requests still reach the service.
+    /// How to make the service fail: by losing the requests before they reach it, or by losing its
+    /// responses after it has acted on them.
     fn variation(&self, failure: Interruption) -> Variation {
         match self {
             // A lost response to a renewal could hold the handle that closes the lease.
             Self::Lease => failure.losing_requests(),
-            // A logout must take effect, or its session would stay open on the mock.
+            // A component may log in, fetch its token or key, and log out. The logout must take
+            // effect, or its session would stay open on the mock.
             _ => failure.losing_responses(),
         }
     }
@@ -465,7 +470,8 @@ impl Observation {
         self.record(context, channel, resource.renew(&private).map(describe));
         if channel == Channel::Results {
             self.records = resource.records();
-            // A record may hold those secrets too. Only its name is not encrypted.
+            // A network component may keep those secrets in a record too, so only the names, which
+            // are not encrypted, are compared. Any other component's records are compared in full.
             if may_hold_secrets && context.uses_network() {
                 for (_, value) in &mut self.records {
                     value.clear();

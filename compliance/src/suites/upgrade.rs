@@ -109,6 +109,7 @@ fn compare_keys(previous: &Previous<'_>, context: &Context<'_>) -> CheckResult {
                 .note("not covered: generated blocks, because no case works with the old release");
             Compared::default()
         }
+        // Only the configured blocks would be reported.
         Some(_) if !configured.findings.is_empty() => Compared::default(),
         Some(old_blocks) => releases.compare_generated(context, &old_blocks),
     };
@@ -160,7 +161,9 @@ struct Compared {
 enum Comparison {
     /// The upgrade loses nothing.
     Same,
-    /// The requests differ in a way that may be a change of the service's API.
+    /// The requests differ, but the new one still sends the values that may select the key, as
+    /// after a change of the service's API. This passes, with a note if the block is a generated
+    /// one.
     Moved(String),
     /// The new release does not accept the block.
     Rejected(String),
@@ -171,6 +174,7 @@ enum Comparison {
 struct Releases<'a> {
     old: &'a Probe<'a>,
     new: &'a Probe<'a>,
+    /// Tells a request that has only moved from one that may get another key.
     tolerance: Tolerance,
     /// The main block, once `tolerance` has accepted the changes of its request.
     accepted_block: Option<TrialBlock>,
@@ -180,6 +184,7 @@ struct Releases<'a> {
 
 impl<'a> Releases<'a> {
     fn new(old_context: &Context<'_>, old: &'a Probe<'a>, new: &'a Probe<'a>) -> Self {
+        // The context generates its blocks only once.
         let generated = Generated::of(old_context);
         let sample = if old.uses_network()
             && let Ok((_, first)) = old_context.first_response()
@@ -199,7 +204,8 @@ impl<'a> Releases<'a> {
     }
 
     /// Tolerates the ways in which a network component's request for the main block has changed.
-    /// The samples must have passed: the test server has then shown that those keep the key.
+    /// The samples must have passed: the test server has then shown that those keep the key. The
+    /// same parts of the request may then change for every block.
     fn accept_request_changes(&mut self, main: &TrialBlock) {
         if !self.old.uses_network() {
             return;
@@ -474,7 +480,8 @@ impl<'a> Releases<'a> {
         }
     }
 
-    /// What the old release writes for generated blocks, unusual salts and other wrap responses.
+    /// What the old release writes for each generated block, for a few blocks with salts that an
+    /// encoding may damage, and for variants of a KMS's wrap response.
     /// `None` is kept, because [`Self::old_data`] may still have data for that block.
     fn old_keys<'b>(&self, generated: &'b Generated<'_>) -> Vec<(&'b TrialBlock, Option<Written>)> {
         let budget = Budget::new(self.old, EXTRA_BUDGET);

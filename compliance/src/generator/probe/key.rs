@@ -35,6 +35,15 @@ pub(crate) enum KeySource {
     ObservedRequest(ObservedRequest),
 }
 
+impl KeySource {
+    pub(crate) fn request(&self) -> Option<&ObservedRequest> {
+        match self {
+            Self::ObservedRequest(request) => Some(request),
+            Self::Recipe(_) => None,
+        }
+    }
+}
+
 /// A key that the host has not computed.
 #[derive(Clone)]
 pub(crate) struct Recipe {

@@ -7,7 +7,8 @@
 //!
 //! The wrap request does need a response, but the case file has *exchanges* (example requests with
 //! their responses) for only a few blocks. Any other block gets the response of the first block
-//! that matched an exchange, adapted to its own values. So the case file's blocks must run first.
+//! that matched an exchange, adapted to its own values. So the case file's blocks must run first,
+//! which [`Exploration`](crate::generator::Exploration) ensures.
 
 use std::sync::OnceLock;
 
@@ -36,7 +37,7 @@ pub(super) struct KmsProbe<'a> {
     component: &'a KmsComponent,
     exchanges: &'a [Exchange],
     /// The first block whose wrap request matched an exchange, and that exchange's response.
-    pub(super) example: OnceLock<(TrialBlock, Value)>,
+    example: OnceLock<(TrialBlock, Value)>,
 }
 
 /// Answers a wrap request with the result of a function of its URL and body.
@@ -67,8 +68,12 @@ impl<'a> KmsProbe<'a> {
         })
     }
 
-    /// Whether the component declares the attribute. The host adds others to every KMS block.
-    pub(super) fn sees(&self, attribute: &Attribute) -> bool {
+    pub(super) fn example(&self) -> Option<&(TrialBlock, Value)> {
+        self.example.get()
+    }
+
+    /// Whether the attribute is the component's own. The host adds others to every KMS block.
+    pub(super) fn declares(&self, attribute: &Attribute) -> bool {
         self.component.sees(&attribute.name)
     }
 
@@ -105,15 +110,13 @@ impl<'a> KmsProbe<'a> {
         let written = match wrap(probe, &protocol, respond) {
             Ok(written) => Some(written),
             // The response may be missing or not fit this block, so the error need not be the
-            // component's fault. The block is then compared by its description alone.
+            // component's fault. The block still works, and its effect covers only its description.
+            // That effect differs from the one of each block whose wrap succeeds.
             Err(Refusal::Failed(_) | Refusal::Rejected(_)) => None,
             Err(refusal) => return Err(refusal),
         };
 
-        let request = written.as_ref().map(|written| match &written.key {
-            KeySource::ObservedRequest(request) => Some(request),
-            KeySource::Recipe(_) => None,
-        });
+        let request = written.as_ref().and_then(|written| written.key.request());
         let metadata = written.as_ref().map(|written| &written.metadata);
         Ok(Response {
             effect: digest(&(protocol.service().attributes(), request)),
@@ -155,7 +158,8 @@ impl<'a> KmsProbe<'a> {
         }
 
         // A service may repeat values of the request, such as the key's name. Where the example
-        // repeats a value of its own block, substitute this block's value.
+        // repeats a value of its own block, substitute this block's value. Final slashes are left
+        // out of both values, so a value is found with or without them.
         let (original, mut response) = self.example.get()?.clone();
         for attribute in block.differences(&original, &probe.attributes) {
             if let (Some(Value::String(from)), Some(Value::String(to))) =
@@ -175,6 +179,7 @@ impl<'a> KmsProbe<'a> {
 }
 
 /// Wraps a key with the response from `respond`, and builds the unwrap request for the metadata.
+/// [`Probe::wrap_with`] calls this with responses that a check has made up.
 pub(super) fn wrap(
     probe: &Probe<'_>,
     protocol: &Protocol,
@@ -199,7 +204,7 @@ fn unwrap_request(
 ) -> Result<KeySource, Refusal> {
     probe.spend(1);
     let refusal = |error| classify(probe, &error);
-    let (mut parts, _) = protocol.stored_parts(metadata).map_err(refusal)?;
+    let (mut parts, _usage) = protocol.stored_parts(metadata).map_err(refusal)?;
     let (url, body) = protocol.unwrap_request_of(&mut parts).map_err(refusal)?;
 
     Ok(KeySource::ObservedRequest(ObservedRequest::of_kms(
@@ -212,6 +217,7 @@ fn unwrap_request(
 
 /// Decides who is to blame if a block cannot be configured. Generated values are often invalid, so
 /// an ordinary error only means that the block is `Rejected`, which is no fault of the component.
+/// `Unpaired` counts as a rejection too, while `Failed` means that a valid block does not work.
 fn classify_configuration(probe: &Probe<'_>, error: &Error) -> Refusal {
     match (error, classify(probe, error)) {
         // The component's description is malformed, which no value excuses.

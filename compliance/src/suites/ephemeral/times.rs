@@ -34,7 +34,8 @@ const MAXIMUM_RENEWALS: u32 = 1_000;
 const REMOTE_RENEWALS: u32 = 2;
 
 /// The calls whose grant is shortened, each with its divisor. The renewal gets less than `open`, so
-/// that a component fails if it assumes the same duration again.
+/// that a component fails if it assumes the same duration again. The order is that of the `terms`
+/// in a recorded cycle.
 const SHORTENED_CALLS: [(&str, u64); 2] = [("open", 2), ("renew", 4)];
 
 /// The smallest ratio between two units of time, as between minutes and seconds.
@@ -83,9 +84,9 @@ pub(super) fn maximum_lifetime(context: &Context<'_>) -> CheckResult {
     };
     let mut renewals = context.until_timeout(0..limit);
     loop {
-        let end = end.saturating_add(if is_remote { drift(start) } else { 0 });
+        let latest_end = end.saturating_add(if is_remote { drift(start) } else { 0 });
         let term = Term::of(resource, &lease);
-        findings.extend(outlives("the maximum lifetime", term, end));
+        findings.extend(outlives("the maximum lifetime", term, latest_end));
 
         let Some(at) = lease.renew_at else { break };
         if renewals.next().is_none() || !findings.is_empty() {
@@ -103,6 +104,7 @@ pub(super) fn maximum_lifetime(context: &Context<'_>) -> CheckResult {
         lease = renewed;
     }
 
+    // Setting the component's clock does not make a remote lease expire.
     if !is_remote {
         resource.set_now(end.saturating_add(1));
         let renewed = resource.renew(&lease.private);
@@ -135,9 +137,14 @@ pub(super) fn granted_duration(context: &Context<'_>) -> CheckResult {
     }
 }
 
-/// Opens and renews a lease while the service grants only a part of its usual duration.
+/// Opens and renews a lease while the service grants only a part of its usual duration. Dropping
+/// `resource` closes a lease on the user's test server, also after an error.
 fn shorter_leases(context: &Context<'_>, duration: &GrantedDuration, zone: i32) -> CheckResult {
+    // What the same call returned for the main block with the whole grant. Not every recorded cycle
+    // has a renewal.
     let usual_cycles = &leases(context)?[0].cycles;
+    let usual_term = |call: usize| usual_cycles.iter().find_map(|cycle| cycle.terms.get(call));
+
     let start = Instant::now();
     let resource = &*main_resource(context)?;
 
@@ -178,8 +185,7 @@ fn shorter_leases(context: &Context<'_>, duration: &GrantedDuration, zone: i32) 
 
             // Only the first shortened call tests the unit, because a later call's term may also
             // depend on what that one was granted.
-            let usual = usual_cycles.iter().find_map(|cycle| cycle.terms.get(index));
-            if !has_shortened && let Some(usual) = usual {
+            if !has_shortened && let Some(usual) = usual_term(index) {
                 let shortened = ShortenedCall {
                     call,
                     divisor,
@@ -260,8 +266,9 @@ fn oversized_unit(
         return None;
     }
 
-    // A lease that does not shrink in proportion may have a limit or a safety margin of its own.
-    // And if it has no end, `length` is only the time until its renewal.
+    // A lease that does not shrink in proportion, to within a third, may have a limit or a safety
+    // margin of its own. And if it has no end, `length` is only the time until its renewal. In both
+    // cases, as for a lease of under 3 seconds, the result is only a note.
     let scaled_length = length(shortened.term)?.saturating_mul(shortened.divisor);
     let is_proportional = scaled_length.abs_diff(usual_length) < usual_length / 3;
 

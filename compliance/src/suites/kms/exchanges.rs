@@ -3,7 +3,9 @@
 //!
 //! The comparison goes both ways. Each request for the *provide case*, the block of `[provide]`,
 //! must match an exchange. And some valid case must reach each exchange, or that example would test
-//! nothing. A *round trip* wraps a new key, and unwraps it with the resulting metadata.
+//! nothing. A *round trip* is two requests: one wraps a new key, and one unwraps it with the
+//! resulting metadata. If several exchanges match a request, all are reached, but the first
+//! responds.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -79,7 +81,8 @@ impl ExchangeUsage {
             usage.used.extend(&sent.matched);
             match result {
                 Ok(()) => usage.paired.extend(sent.matched),
-                // A trip ends if its wrap request has no exchange, so any first match is the wrap.
+                // A trip ends if its wrap request has no exchange, so the first match is the
+                // exchange that responded to that request.
                 Err(error) => {
                     if let Some(&wrap) = sent.matched.first() {
                         let trip = BrokenTrip {
@@ -110,19 +113,14 @@ impl ExchangeUsage {
         let exchange = &all[index];
         let case = format!("exchange {}, to {}", index + 1, exchange.url);
 
-        // A round trip may fail just because its unwrap request has no example. But this exchange
-        // is that example if it has the same URL, and `continues` the wrap exchange by sending a
-        // value, such as the ciphertext, from its response. The component has then sent a wrong
-        // request for new data. This comes before `used`, because stored metadata that reaches the
-        // exchange proves nothing about new data.
-        for (wrap, trip) in &self.broken {
-            if exchange.url == trip.last_url && exchange.continues(&all[*wrap]) {
-                let expected = format!(
-                    "a listed unwrap request after the response of exchange {}",
-                    wrap + 1
-                );
-                return Some(Finding::new(case, expected, &trip.failure.message));
-            }
+        // This comes before `used`, because stored metadata that reaches the exchange proves
+        // nothing about new data.
+        if let Some((wrap, trip)) = self.trip_that_missed(all, exchange) {
+            let expected = format!(
+                "a listed unwrap request after the response of exchange {}",
+                wrap + 1
+            );
+            return Some(Finding::new(case, expected, &trip.failure.message));
         }
 
         if self.used.contains(&index) {
@@ -130,6 +128,23 @@ impl ExchangeUsage {
         }
         let expected = "a valid case that sends this request";
         Some(Finding::new(case, expected, "none"))
+    }
+
+    /// A broken trip that should have ended with the exchange `unwrap`, and its wrap exchange.
+    ///
+    /// A trip may break just because the author lists no unwrap request for its block, which is
+    /// allowed. But `unwrap` is that request if it has the same URL, and sends a value from the
+    /// wrap response. The component is then wrong: it may have stored only a part of the
+    /// ciphertext.
+    fn trip_that_missed(
+        &self,
+        all: &[Exchange],
+        unwrap: &Exchange,
+    ) -> Option<(usize, &BrokenTrip)> {
+        self.broken
+            .iter()
+            .map(|(wrap, trip)| (*wrap, trip))
+            .find(|(wrap, trip)| unwrap.url == trip.last_url && unwrap.continues(&all[*wrap]))
     }
 }
 
@@ -159,7 +174,8 @@ fn watch<T>(kms: &dyn Kms, call: impl FnOnce(Server<'_>) -> T) -> (T, SentReques
 }
 
 /// An exchange has `$KEY` in place of the data key, which matches any encoding. So only the
-/// exchange's `encoding` setting can show a wrong one.
+/// exchange's `encoding` setting can show a wrong one. Each such setting must be the encoding of
+/// the provide case, even in an exchange for another block.
 pub(super) fn encoding(context: &Context<'_>) -> CheckResult {
     let kms = kms(context)?;
     let (_, settings) = context.provide_case()?;

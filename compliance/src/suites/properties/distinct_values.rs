@@ -25,8 +25,8 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     note_gaps(generated);
     let mut findings = unknown_declared_names(generated);
 
-    // A required secret is left out, whatever the component's grants. Without the `secrets` grant,
-    // it can tell only whether a secret is set, so a required one has no second value.
+    // An optional secret has two values: set and unset. A required one is left out, because only a
+    // component with the `secrets` grant could tell two apart. `generated/effect` tests it there.
     let mut attributes: Vec<_> = generated
         .probe
         .attributes
@@ -87,6 +87,8 @@ fn note_gaps(generated: &Generated<'_>) {
         context.note("not covered: the run is bounded, and left out some pairs of attributes");
     }
 
+    // `generated/changed-block` sends generated blocks to the mock, the user's test server, and it
+    // tests only key providers.
     let reaches_mock = generated.probe.is_network_key_provider() && context.service.has_mock();
     if generated.probe.uses_network() && !reaches_mock {
         context
@@ -173,8 +175,9 @@ fn same_effect(
     index: usize,
     attribute: &Attribute,
 ) -> Option<DeclarableFinding> {
-    // A helper chooses among a few answers, so most values have the same effect. Of a network
-    // component, only the first request is seen, and a malformed value may prevent even that.
+    // A helper chooses among a few answers, so most values have the same effect. If a component
+    // sends its own requests, which a KMS component does not, only the first is seen. Two values
+    // may then differ only in a later one.
     if generated.probe.kind() == PluginKind::CredentialsHelper || generated.probe.uses_network() {
         return None;
     }

@@ -7,9 +7,10 @@
 //!
 //! 1. [`without_effect`] drops each attribute whose effect is shown in any way, or that the case
 //!    file declares in `no_effect`.
-//! 2. For each remaining one, [`doubt`] looks for a reason why the component may still be correct.
-//!    A version 2 case file fails either way, for lack of the declaration. Version 1 has no
-//!    declarations, so it gets only a note if there is such a reason, and fails otherwise.
+//! 2. A remaining attribute is only a note if the search did not finish it, or if it belongs to a
+//!    network key provider. For any other, [`doubt`] looks for a reason why the component may still
+//!    be correct. A version 2 case file fails either way, for lack of the declaration. Version 1
+//!    has no declarations, so it gets only a note if there is such a reason, and fails otherwise.
 
 use std::sync::atomic::Ordering;
 
@@ -99,14 +100,9 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
         let share = budget.share(idle.len() - position);
         let doubt = doubt(generated, &share, varied);
 
-        // If the case file may not be the author's, the harness turns this check's failure into a
-        // warning, because another case might show the effect. This flag prevents that. The suite
-        // sees every request of a KMS, so there no case could show one, despite any doubt.
+        // No doubt counts for a KMS component, because the suite sees all of its requests.
         if varied.attribute.required && (doubt.is_none() || probe.is_kms()) {
-            context
-                .recorded
-                .ignores_required_attribute
-                .store(true, Ordering::Relaxed);
+            forbid_excusing_as_gap(context);
         }
 
         if let Some(doubt) = doubt {
@@ -129,6 +125,13 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
 
     findings.extend(generated.apply_declarations(declarable));
     completed_cases(findings, tested.len(), "attributes")
+}
+
+/// If the case file may not be the author's, the harness turns this check's failure into a warning,
+/// because another case might show the effect. This keeps it a failure.
+fn forbid_excusing_as_gap(context: &Context<'_>) {
+    let flag = &context.recorded.ignores_required_attribute;
+    flag.store(true, Ordering::Relaxed);
 }
 
 /// The attributes to test. `generated/values` reports one that has no second value.
@@ -169,13 +172,14 @@ fn without_effect<'a>(
     let mut idle = tested.to_vec();
     idle.retain(|varied| !is_shown_or_declared(generated, varied));
 
-    // This budget starts only now, so that `changes_of_blocks` does not spend it.
+    // A budget counts all calls of the probe from its creation on. So this one is created after
+    // `is_shown_or_declared`, which may run the edits of `generated/changed-block`.
     let context = generated.context;
     let proofs = Budget::new(generated.probe, BUDGET);
     idle.retain(|VariedAttribute { attribute, .. }| {
         let is_proved = is_proved_by_case(generated, &proofs, attribute)
             || ExampleSecret::all(context, &attribute.name).any(|secret| secret.is_sent())
-            || is_sent_later(context, attribute);
+            || is_in_later_request(context, attribute);
         !is_proved
     });
     idle
@@ -200,7 +204,7 @@ fn is_shown_or_declared(generated: &Generated<'_>, varied: &VariedAttribute<'_>)
 
 /// Whether the value in the case file's main block is in any request but the first, which may be a
 /// login. Offline blocks never get that far.
-fn is_sent_later(context: &Context<'_>, attribute: &Attribute) -> bool {
+fn is_in_later_request(context: &Context<'_>, attribute: &Attribute) -> bool {
     if !context.uses_network() {
         return false;
     }
@@ -208,7 +212,7 @@ fn is_sent_later(context: &Context<'_>, attribute: &Attribute) -> bool {
         return false;
     };
     let value = settings.attributes.get(&attribute.name).map(unquoted);
-    // A short secret could match by chance.
+    // A short secret could match by chance. A plain value counts at any length, but only as a word.
     let secret = settings
         .secrets
         .iter()
@@ -321,6 +325,7 @@ fn doubt(
     } else if changes_reading(generated, budget, varied) {
         "changes only which stored metadata is accepted"
     } else if probe.sees_secrets() {
+        // Such a component may use any attribute only for certain values of a secret.
         "has no effect on the key, request, token or lease for the test secrets"
     } else if probe.kind() == PluginKind::CredentialsHelper {
         "has no effect for the hosts in the case file"

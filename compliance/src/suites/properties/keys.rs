@@ -84,7 +84,8 @@ fn note_weak_choice(
     attribute: &Attribute,
     derived: &[(&Trial, &Response)],
 ) {
-    // The attribute is certainly the cause only if changing it alone makes a strong block weak.
+    // The attribute is certainly the cause only if changing it alone makes a strong block weak. If
+    // the main block is weak itself, as with a weak default, `provide/may-encrypt` reports that.
     let main = generated.main;
     if main.written().is_none() {
         return;
@@ -101,7 +102,8 @@ fn note_weak_choice(
         let recipe = recipe(response)?;
         let is_offered =
             attribute.kind != AttributeType::Number || value == attribute.default.as_ref();
-        if !is_offered || recipe.outline().meets_minimums || strong_values.contains(&value) {
+        let is_always_too_low = !recipe.outline().meets_minimums && !strong_values.contains(&value);
+        if !is_offered || !is_always_too_low {
             return None;
         }
 
@@ -123,6 +125,7 @@ fn note_weak_choice(
 }
 
 pub(super) fn round_trip(generated: &Generated<'_>) -> CheckResult {
+    // This skips a component whose keys are all weak, unless it uses the network.
     generated.require_key()?;
 
     let probe = generated.probe;
@@ -199,7 +202,8 @@ fn recovery_problem(probe: &Probe<'_>, block: &TrialBlock, response: &Response) 
 
     let result = match probe.read(block, written.metadata.as_deref()) {
         Ok(key) if key == written.key => return None,
-        // The key depends on a response that a generated block never gets.
+        // A network provider may make a new key by itself, but need its service to recover it.
+        // Offline, it gets no response, so there is nothing to compare.
         Ok(KeySource::ObservedRequest(_)) => return None,
         Ok(KeySource::Recipe(_)) => "gives a different key".to_owned(),
         Err(refusal) => format!("is refused ({refusal})"),
@@ -212,7 +216,8 @@ fn recovery_problem(probe: &Probe<'_>, block: &TrialBlock, response: &Response) 
 }
 
 /// A few blocks that may encode their salts differently: they differ in the fields of their
-/// metadata, in the length of a salt, or in a choice between a few values.
+/// metadata, in the length of a salt, or in a choice between a few values. `upgrade/old-keys`
+/// tries its salts with these blocks too.
 pub(crate) fn blocks_for_salts<'a>(generated: &'a Generated<'_>) -> Vec<&'a TrialBlock> {
     let choices: Vec<_> = generated
         .probe

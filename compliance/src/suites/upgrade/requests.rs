@@ -10,12 +10,13 @@
 //! 3. No field may be added, unless it is empty or its value has only moved there. A new header
 //!    counts as a field only if the new release starts to wrap keys with its value.
 //!
-//! The user's test server can show that a change of a network component's body is harmless, but only
-//! for the main block. [`edits_value`] finds the names that such a body changes in other blocks.
+//! The user's test server can show that a change of a network component's body is harmless, but
+//! only for the main block. [`edits_value`] finds the names that such a body changes in other
+//! blocks.
 
 use std::collections::BTreeSet;
 
-use crate::generator::{KeySource, ObservedRequest, PartName};
+use crate::generator::{ObservedRequest, PartName};
 use crate::suites::properties::Generated;
 
 /// Extends a value to one that has no special meaning, unlike `latest`. Digits have no case.
@@ -43,10 +44,8 @@ impl Tolerance {
             .blocks
             .trials()
             .iter()
-            .filter_map(|trial| match &trial.written()?.key {
-                KeySource::ObservedRequest(request) => Some(request.segments()),
-                KeySource::Recipe(_) => None,
-            });
+            .filter_map(|trial| trial.written()?.key.request())
+            .map(ObservedRequest::segments);
         let mut constants: BTreeSet<_> = urls
             .reduce(|all, one| &all & &one)
             .unwrap_or_default()
@@ -158,8 +157,8 @@ pub(super) fn edits_value(
     is_lost(value) && is_lost(&format!("{value}{SUFFIX}")) && is_kept(&format!("{main}{SUFFIX}"))
 }
 
-/// Whether a request contains each run of ASCII letters and digits in a value. JSON and forms escape
-/// the other characters in different ways, so an edit of only those goes unnoticed.
+/// Whether a request contains each run of ASCII letters and digits in a value. JSON and forms
+/// escape the other characters in different ways, so an edit of only those goes unnoticed.
 fn has_words(request: &ObservedRequest, value: &str) -> bool {
     value
         .split(|character: char| !character.is_ascii_alphanumeric())

@@ -7,7 +7,11 @@
 //! - A *secret* is a value that the host knows to be secret, and that the component saw in
 //!   plaintext. Even a fragment of it is a leak.
 //! - A *credential* is known only from an `Authorization` header that the component sent. It may
-//!   contain an ID or other public text, so only the whole of it is a leak.
+//!   contain an ID or other public text, so only the whole of it is a leak. Only the errors and the
+//!   log are searched for it.
+//!
+//! `original.public` holds the text that may be shown even if a secret overlaps with it, such as an
+//! output that an example states. Its searches ignore such a match.
 
 use serde_json::Value;
 
@@ -26,6 +30,8 @@ pub(super) fn search(original: &Original<'_>, run: &Run, case: &str, results: &m
 fn search_for_secrets(original: &Original<'_>, run: &Run, case: &str, results: &mut Variations) {
     let calls = &run.calls;
     let search = |text: &str, leak: String, leaks: &mut Leaks| {
+        // A failing run may show a secret without ever marking it as one. So this also searches for
+        // `original.secrets`: those of this example's original run, and of the first example's.
         let secrets = original.secrets.union(&calls.secrets);
         for secret in original.context.until_timeout(secrets) {
             if !is_leak(original, text, secret) || is_unknown_in(original, run, secret) {
@@ -38,6 +44,7 @@ fn search_for_secrets(original: &Original<'_>, run: &Run, case: &str, results: &
                     original.name()
                 ));
             } else if leak::resembles_word(secret) {
+                // The `secrecy` checks then look for it in the main block's output during outages.
                 leaks.has_unclear_match = true;
                 leaks.notes.insert(leak::word_note(&original.name()));
             } else {
@@ -101,8 +108,8 @@ fn search_for_credentials(
     }
 }
 
-/// Judges the plain outputs that are a part of a secret, but that [`search`] excuses because an
-/// example states them.
+/// Judges the plain outputs that are a part of a secret, but that [`search`] ignores because an
+/// example states them, which makes them public.
 ///
 /// Such an output may be the ID at the start of an API key. Only the author knows, so it is a note.
 /// But it is a finding if almost nothing stays hidden, such as only the prefix `Bearer `.
@@ -159,7 +166,8 @@ fn is_response(original: &Original<'_>, secret: &[u8]) -> bool {
         && serde_json::from_slice::<Value>(secret).is_ok_and(|value| value.is_object())
 }
 
-/// Whether the secret is in a response that this run never got, so that a match is a coincidence.
+/// Whether the secret is in a response that this run never got, so that a match is a coincidence,
+/// as with a made-up secret that is also a word of an error message.
 fn is_unknown_in(original: &Original<'_>, run: &Run, secret: &[u8]) -> bool {
     let text = String::from_utf8_lossy(secret);
     let is_received_by = |run: &Run| {

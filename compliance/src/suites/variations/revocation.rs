@@ -7,6 +7,8 @@
 //! The *usual* run is that of an `[[example]]` as the author wrote it, and shows which request
 //! revokes. A *varied* run repeats it with one change, such as an emptied field of a response. The
 //! example's `http` *entries* list the expected requests, and identify a request across runs.
+//! In the usual run, each request gets one response, so one index serves for the request, its
+//! response and its item in `Run::entries`.
 
 use super::Original;
 use super::run::Run;
@@ -24,7 +26,8 @@ const MAXIMUM_IDS: usize = 100;
 /// emptied. `None` if it sent that request, or if the suite cannot be sure that it had to.
 pub(super) fn omitted<'a>(original: &Original<'a>, field: &Field, varied: &Run) -> Option<&'a str> {
     let usual = &original.run;
-    // The rule is for an `open` that returns an error. After one that succeeds, `close` revokes.
+    // The rule is for an `open` that returns an error, not for a trap. After a success, `close`
+    // revokes.
     if !varied.calls.is_refused {
         return None;
     }
@@ -57,7 +60,8 @@ pub(super) fn is_missing(usual: &Run, varied: &Run) -> bool {
 
 /// Whether the rule applies to `field`: it is the duration that the case file declares in
 /// `granted_duration`, or a secret output that `close` does not need. Only the service knows
-/// whether another empty field means that nothing was issued.
+/// whether another empty field means that nothing was issued. The declaration names no response, so
+/// it applies to that field in each.
 fn is_revocable_without(original: &Original<'_>, field: &Field) -> bool {
     if let Some(declared) = original.context.declared() {
         if declared.no_revocation {
@@ -86,7 +90,7 @@ fn is_secret_output(run: &Run, field: &Field) -> bool {
 
 /// Whether `close` needs the field. It may encode the value or sign with it, so this runs the
 /// example with another value instead of searching the requests. If the example cannot run, the
-/// field counts as needed, which avoids a finding.
+/// field counts as needed, which avoids a finding. So does each field if `close` sends a nonce.
 fn affects_closing(original: &Original<'_>, field: &Field) -> bool {
     let other = unquoted(&field.value) + "0000";
     let variation = Variation::replacing(field, other.into());
@@ -163,7 +167,8 @@ impl Revocation {
         })
     }
 
-    /// Whether the run has sent any of the revoking requests.
+    /// Whether any of the revoking requests has reached the simulated service. A request that the
+    /// variation fails before that has no item in `run.entries`.
     fn is_in(&self, run: &Run) -> bool {
         run.entries
             .iter()
