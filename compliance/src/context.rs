@@ -186,7 +186,8 @@ impl<'a> Context<'a> {
     }
 
     /// Whether the `failure` of this thread's last call rejects its metadata. A provider may report
-    /// a 4xx response as a plain failure, because a missing version can look like a missing permission.
+    /// a 4xx response as a plain failure, because a missing version can look like a missing
+    /// permission.
     pub(crate) fn rejects_metadata(&self, failure: &Failure) -> bool {
         match failure.kind {
             FailureKind::InvalidMetadata => true,
@@ -288,7 +289,7 @@ impl<'a> Context<'a> {
 
     /// Requests a new key for the main block, and derives it. The checks of the `provide` suite
     /// report a failure, so here it is only a reason to skip.
-    pub(crate) fn first_response(&self) -> Result<(Settings, Provided), Skip> {
+    pub(crate) fn request_new_key(&self) -> Result<(Settings, Provided), Skip> {
         let (_, settings) = self.provide_case()?;
         let provided = self
             .subject
@@ -399,7 +400,7 @@ impl<'a> Context<'a> {
             .collect()
     }
 
-    pub(crate) fn is_hosted(&self) -> bool {
+    pub(crate) fn has_own_sandbox(&self) -> bool {
         self.hosted.is_some()
     }
 
@@ -448,7 +449,7 @@ pub(crate) fn is_object(text: &str) -> bool {
 
 /// The settings for a call that decrypts: each referenced provider's encryption key also becomes
 /// its decryption key.
-pub(crate) fn with_decryption(settings: &Settings) -> Settings {
+pub(crate) fn with_decryption_keys(settings: &Settings) -> Settings {
     let mut settings = settings.clone();
     for (_, keys) in &mut settings.keys {
         keys.decryption_key = Some(keys.encryption_key.clone());

@@ -79,21 +79,21 @@ pub(crate) struct Leaks {
 ///
 /// The first four maps give the ways in which that can go wrong. Each maps an attribute's name to
 /// one edit that shows the problem. Different edits can put an attribute into several of them, but
-/// never into both `lost` and `selecting`.
+/// never into both `wrong_parameters` and `other_key`.
 #[derive(Default)]
 pub(crate) struct Changes {
     /// Data is lost, because the provider takes a cost, hash or length from the current block
     /// instead of the stored metadata. This always fails the component.
-    pub(crate) lost: BTreeMap<String, Finding>,
+    pub(crate) wrong_parameters: BTreeMap<String, Finding>,
     /// The attribute selects another key, as a key's name does. The case file must declare that in
     /// `selects_key`.
-    pub(crate) selecting: BTreeMap<String, Finding>,
+    pub(crate) other_key: BTreeMap<String, Finding>,
     /// The request changes only in a way, such as its host, that may still lead to the same key.
     /// This is at most a note.
-    pub(crate) rerouting: BTreeMap<String, Finding>,
-    /// Like `selecting`, but seen with the mock's responses rather than offline. This is at most a
+    pub(crate) other_route: BTreeMap<String, Finding>,
+    /// Like `other_key`, but seen with the mock's responses rather than offline. This is at most a
     /// note.
-    pub(crate) selecting_with_mock: BTreeMap<String, Finding>,
+    pub(crate) other_key_with_mock: BTreeMap<String, Finding>,
     /// The attributes of which the mock accepts other values, and whether those all read the same
     /// key.
     pub(crate) accepted_by_mock: BTreeMap<String, bool>,
@@ -110,11 +110,11 @@ pub(crate) struct Changes {
 }
 
 impl Changes {
-    pub(crate) fn affects_reading(&self, name: &str) -> bool {
-        self.lost.contains_key(name)
-            || self.selecting.contains_key(name)
-            || self.rerouting.contains_key(name)
-            || self.selecting_with_mock.contains_key(name)
+    pub(crate) fn has_reading_problem(&self, name: &str) -> bool {
+        self.wrong_parameters.contains_key(name)
+            || self.other_key.contains_key(name)
+            || self.other_route.contains_key(name)
+            || self.other_key_with_mock.contains_key(name)
     }
 
     /// Whether the mock accepts another value of the attribute, and each such value reads the same
@@ -124,11 +124,11 @@ impl Changes {
     }
 
     /// The attributes whose change was seen to make existing data unreadable.
-    pub(crate) fn unreadable_after(&self) -> impl Iterator<Item = &String> {
-        self.selecting
+    pub(crate) fn attributes_that_lose_data(&self) -> impl Iterator<Item = &String> {
+        self.other_key
             .keys()
-            .chain(self.selecting_with_mock.keys())
-            .chain(self.lost.keys())
+            .chain(self.other_key_with_mock.keys())
+            .chain(self.wrong_parameters.keys())
     }
 }
 

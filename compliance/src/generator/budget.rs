@@ -32,7 +32,7 @@ impl<'a> Budget<'a> {
     }
 
     fn remaining(&self) -> u64 {
-        if self.probe.is_late() {
+        if self.probe.is_past_deadline() {
             0
         } else {
             self.end.saturating_sub(self.probe.spent())

@@ -68,7 +68,7 @@ impl Trial {
     }
 
     /// The new key, if the host would encrypt with it.
-    pub(crate) fn written(&self) -> Option<&Written> {
+    pub(crate) fn strong_key(&self) -> Option<&Written> {
         let written = self.result.as_ref().ok()?.written.as_ref()?;
         match &written.key {
             KeySource::Recipe(recipe) if recipe.weakness().is_some() => None,
@@ -166,7 +166,7 @@ impl Exploration {
     /// A sample of the working blocks, for a check that cannot afford all of them: the bases, and
     /// the first few members and the last member of each family. A family of only two blocks counts
     /// only if it was derived from a base.
-    pub(crate) fn ordinary(&self) -> Vec<&TrialBlock> {
+    pub(crate) fn sample(&self) -> Vec<&TrialBlock> {
         let members = self
             .families
             .iter()
@@ -202,7 +202,7 @@ impl Exploration {
 
     /// Of the families in which the attribute has an effect, the one with the most blocks. A family
     /// without an effect is no use, because a second attribute may override this one there.
-    pub(crate) fn widest_family(&self, attribute: usize) -> Option<Vec<&Trial>> {
+    pub(crate) fn largest_family_with_effect(&self, attribute: usize) -> Option<Vec<&Trial>> {
         self.families(attribute)
             .filter(|family| {
                 family
@@ -361,7 +361,7 @@ impl Search<'_> {
         // The first values include a made-up string. If the component rejects it, the error often
         // lists the valid choices. Otherwise, the attribute seems to take any string.
         let hints = distinct(tried.iter().filter_map(|trial| self.rejection(*trial))).join(" ");
-        let takes_any_string = accepted.iter().any(values::is_unknown);
+        let takes_any_string = accepted.iter().any(values::is_made_up);
         let sample = current.as_ref().or(accepted.first());
         let more = values::more(attribute, sample, &hints, &self.text, takes_any_string);
         tried.extend(self.try_values(budget, place, more.into_iter().map(Some)));
@@ -614,7 +614,7 @@ impl Search<'_> {
         let strong: Vec<_> = members
             .iter()
             .copied()
-            .filter(|trial| self.found.trials[*trial].written().is_some())
+            .filter(|trial| self.found.trials[*trial].strong_key().is_some())
             .collect();
         let members = if strong.is_empty() { members } else { &strong };
 
@@ -642,7 +642,7 @@ impl Search<'_> {
 
             let family = self
                 .found
-                .widest_family(index)
+                .largest_family_with_effect(index)
                 .unwrap_or_else(|| self.found.bases().collect());
             let accepted = family
                 .iter()

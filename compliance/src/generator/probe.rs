@@ -204,7 +204,7 @@ impl<'a> Probe<'a> {
         self.spent.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn is_late(&self) -> bool {
+    pub(crate) fn is_past_deadline(&self) -> bool {
         self.deadline
             .is_some_and(|deadline| Instant::now() > deadline)
     }

@@ -7,7 +7,7 @@
 //!   ([`ObservedRequest::has_path_and_body_of`])?
 //! - Does a KMS get back the values of its wrap response ([`ObservedRequest::has`])?
 //! - Does a new release still send each value ([`ObservedRequest::is_segment_kept_by`], `has`), and
-//!   nothing new ([`ObservedRequest::field_added_by`])? A release may follow a change of the
+//!   nothing new ([`ObservedRequest::part_added_by`])? A release may follow a change of the
 //!   service's API, so a value may move, for example from the URL into a field.
 
 use std::collections::BTreeSet;
@@ -194,7 +194,7 @@ impl ObservedRequest {
 
     /// The first part that `new` adds to this request, and that may make existing data unreadable.
     /// A service may bind a ciphertext to any field, as it does to associated data.
-    pub(crate) fn field_added_by<'a>(&self, new: &'a Self) -> Option<&'a PartName> {
+    pub(crate) fn part_added_by<'a>(&self, new: &'a Self) -> Option<&'a PartName> {
         for (name, value) in &new.parts {
             let is_new_name = self.parts.iter().all(|(own, _)| own != name);
             if !is_new_name || value.is_empty() {

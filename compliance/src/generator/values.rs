@@ -124,7 +124,7 @@ pub(crate) fn in_another_case(attribute: &Attribute, value: &Value) -> Value {
 
 /// Whether a value is the wrong string that [`first`] includes. Also true for a value without any
 /// text, such as a number or an empty string.
-pub(crate) fn is_unknown(value: &Value) -> bool {
+pub(crate) fn is_made_up(value: &Value) -> bool {
     sample_text(Some(value)) == UNKNOWN
 }
 

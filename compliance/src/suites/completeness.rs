@@ -132,7 +132,7 @@ fn metadata(context: &Context<'_>, valid: bool) -> CheckResult {
             .any(|case| case.metadata.is_some() && case.valid == valid)
     };
     if !has_case(context.cases()?) {
-        let (_, first) = context.first_response()?;
+        let (_, first) = context.request_new_key()?;
         if first.decision.metadata.is_none() {
             return not_applicable("the provider stores no metadata");
         }

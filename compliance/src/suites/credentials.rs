@@ -14,7 +14,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use keyhost_sandbox::observer::Outage;
 use serde_json::Value;
 
-use super::variations::{intended_fallbacks, note_hidden_rejections, report_outages};
+use super::variations::{intended_fallbacks, note_hidden_rejections, outage_traps};
 use crate::case::{Answer, HelperCase};
 use crate::check::{
     Check, CheckResult, Finding, completed, completed_cases, is_refusal, not_applicable,
@@ -407,7 +407,7 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
     // If the main block passes, an example's block may still trap during an outage. Such traps are
     // counted, because a count of zero would discard them and make the check not applicable.
     if findings.is_empty() {
-        findings = report_outages(context);
+        findings = outage_traps(context);
         count += findings.len();
     }
 

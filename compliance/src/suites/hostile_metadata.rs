@@ -7,7 +7,7 @@ use rayon::prelude::*;
 
 use super::properties::Generated;
 use crate::check::{Check, CheckResult, Finding, completed, not_applicable};
-use crate::context::{Context, with_decryption};
+use crate::context::{Context, with_decryption_keys};
 use crate::mutate::{Mutator, inner_variants, shape};
 use crate::recorded::HostileResult;
 use crate::skip::Skip;
@@ -78,7 +78,7 @@ fn check(
 /// Tries the fields of each format with the boundary values, as far as [`MAXIMUM_FOR_FORMATS`]
 /// allows, and then random mutations of all valid metadata.
 fn run_inputs(context: &Context<'_>) -> Result<Vec<HostileResult>, Skip> {
-    context.first_response()?;
+    context.request_new_key()?;
     let sources = sources(context);
     let mut results = try_formats(context, &sources);
 
@@ -176,7 +176,7 @@ fn sources(context: &Context<'_>) -> Vec<(Settings, String)> {
 
     if let Some(Generated { probe, blocks, .. }) = Generated::of(context) {
         for trial in blocks.trials() {
-            if let Some(written) = trial.written()
+            if let Some(written) = trial.strong_key()
                 && let Some(metadata) = &written.metadata
                 && seen.insert(shape(metadata, false))
                 && let Ok(settings) = trial.block.settings(probe.descriptor)
@@ -188,7 +188,7 @@ fn sources(context: &Context<'_>) -> Vec<(Settings, String)> {
 
     sources
         .into_iter()
-        .map(|(settings, metadata)| (with_decryption(&settings), metadata))
+        .map(|(settings, metadata)| (with_decryption_keys(&settings), metadata))
         .collect()
 }
 

@@ -90,7 +90,7 @@ const CHECKS: &[Check] = &[
 /// the master key is rotated, so this reads the metadata with the next version in the block.
 fn stored_version(context: &Context<'_>) -> CheckResult {
     let kms = kms(context)?;
-    let (settings, first) = context.first_response()?;
+    let (settings, first) = context.request_new_key()?;
     let description = description(kms, &settings)?;
     let wrap = description["wrap_url"].as_str().unwrap_or_default();
     let unwrap = description["unwrap_url"].as_str().unwrap_or_default();
@@ -267,7 +267,7 @@ fn wrap_response(kms: &dyn Kms, settings: &Settings) -> Result<Value, Skip> {
 
 fn failing_responses(context: &Context<'_>) -> CheckResult {
     let kms = kms(context)?;
-    let (settings, first) = context.first_response()?;
+    let (settings, first) = context.request_new_key()?;
     let replay = kms.replay();
     let metadata = first.decision.metadata.unwrap_or_default();
 
@@ -337,7 +337,7 @@ fn incomplete(error: &KmsFailure) -> Skip {
 
 /// The decoded blocks of all valid cases, each with its metadata if it has any.
 fn valid_cases(context: &Context<'_>) -> Result<Vec<(Settings, Option<String>)>, Skip> {
-    let (settings, first) = context.first_response()?;
+    let (settings, first) = context.request_new_key()?;
     let first = (settings, first.decision.metadata);
     Ok([first].into_iter().chain(context.valid_cases()).collect())
 }

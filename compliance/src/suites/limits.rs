@@ -1,7 +1,7 @@
 //! Checks the component's imports, memory and instruction count.
 
 use crate::check::{Check, CheckResult, Finding, completed};
-use crate::context::{Context, with_decryption};
+use crate::context::{Context, with_decryption_keys};
 use crate::subject::{Decision, Kind};
 
 pub(super) const CHECKS: &[Check] = &[
@@ -44,11 +44,11 @@ fn check(
     maximum: u64,
     used: fn(&Decision) -> u64,
 ) -> CheckResult {
-    let (settings, first) = context.first_response()?;
+    let (settings, first) = context.request_new_key()?;
     let first = first.decision;
     let second = context
         .subject
-        .decide(&with_decryption(&settings), first.metadata.as_deref());
+        .decide(&with_decryption_keys(&settings), first.metadata.as_deref());
 
     let peak = used(&first).max(second.as_ref().map_or(0, used));
     let finding = (peak > maximum).then(|| {

@@ -93,7 +93,7 @@ fn invalid(context: &Context<'_>) -> CheckResult {
     if context.uses_network() {
         // A provider that cannot reach its service rejects any metadata, which would prove nothing.
         // Skip the check unless the case file's `provide` case works.
-        context.first_response()?;
+        context.request_new_key()?;
     }
 
     let is_invalid = |case: &MetadataCase| case.metadata.is_some() && !case.valid;

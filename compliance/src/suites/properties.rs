@@ -109,7 +109,7 @@ fn with_blocks(context: &Context<'_>, check: fn(&Generated<'_>) -> CheckResult) 
     context.cases()?;
     // A caller of the library may supply its own `Subject` instead of using `Harness`. A probe
     // needs the component in the suite's own sandbox.
-    if !context.is_hosted() {
+    if !context.has_own_sandbox() {
         return not_applicable("only `Harness` generates blocks");
     }
 
@@ -177,7 +177,7 @@ impl<'a> Generated<'a> {
             .blocks
             .trials()
             .iter()
-            .any(|trial| trial.written().is_some());
+            .any(|trial| trial.strong_key().is_some());
         if !has_key && !self.probe.uses_network() {
             return Err(Skip::blocked("no block gives a key that may encrypt"));
         }

@@ -7,7 +7,7 @@ mod service_failure;
 use serde_json::Value;
 
 use crate::check::{Check, CheckResult, Finding, Requirement, completed, not_applicable};
-use crate::context::{Context, is_object, with_decryption};
+use crate::context::{Context, is_object, with_decryption_keys};
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
@@ -63,7 +63,7 @@ fn first_call(context: &Context<'_>) -> CheckResult {
 }
 
 fn may_encrypt(context: &Context<'_>) -> CheckResult {
-    let (_, first) = context.first_response()?;
+    let (_, first) = context.request_new_key()?;
     let weakness = first
         .decision
         .weakness
@@ -74,7 +74,7 @@ fn may_encrypt(context: &Context<'_>) -> CheckResult {
 }
 
 fn round_trip(context: &Context<'_>) -> CheckResult {
-    let (settings, first) = context.first_response()?;
+    let (settings, first) = context.request_new_key()?;
     rotation::note_if_untested(context, &settings, first.decision.metadata.as_deref());
 
     // Reformat the JSON, because the key must not depend on its whitespace.
@@ -85,7 +85,7 @@ fn round_trip(context: &Context<'_>) -> CheckResult {
 
     let second = context
         .subject
-        .provide(&with_decryption(&settings), metadata.as_deref());
+        .provide(&with_decryption_keys(&settings), metadata.as_deref());
     let actual = match second {
         Ok(second) if second.key == first.key => None,
         Ok(_) => Some("a different key".to_owned()),
@@ -100,7 +100,7 @@ fn round_trip(context: &Context<'_>) -> CheckResult {
 
 fn key_length(context: &Context<'_>) -> CheckResult {
     let (case, _) = context.provide_case()?;
-    let (_, first) = context.first_response()?;
+    let (_, first) = context.request_new_key()?;
 
     let expected = format!("{} bytes", case.key_length);
     let actual = format!("{} bytes", first.key.len());
@@ -110,7 +110,7 @@ fn key_length(context: &Context<'_>) -> CheckResult {
 
 fn expected_key(context: &Context<'_>) -> CheckResult {
     let (case, _) = context.provide_case()?;
-    let (_, first) = context.first_response()?;
+    let (_, first) = context.request_new_key()?;
     let Some(expected) = &case.encryption_key else {
         return not_applicable("the case has no expected key");
     };

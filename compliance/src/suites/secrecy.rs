@@ -19,7 +19,7 @@ use serde_json::{Map, Value};
 
 use super::variations;
 use crate::check::{Check, CheckResult, Finding, completed};
-use crate::context::{Context, with_decryption};
+use crate::context::{Context, with_decryption_keys};
 use crate::interruption::{Interruption, OUTAGES, REJECTIONS};
 use crate::leak::{self, CREDENTIAL, Public};
 use crate::mutate::Mutator;
@@ -359,7 +359,7 @@ impl Call {
         let mut seen = Observation::default();
         seen.succeeded = match self {
             Self::Provide { metadata } => {
-                let result = subject.decide(&with_decryption(settings), metadata.as_deref());
+                let result = subject.decide(&with_decryption_keys(settings), metadata.as_deref());
                 if let Ok(key) = &result
                     && channel == Channel::Results
                 {

@@ -77,7 +77,7 @@ fn compare_keys(previous: &Previous<'_>, context: &Context<'_>) -> CheckResult {
     let samples = samples::compare_samples(old, context);
 
     // A caller of the library may supply its own `Subject`, for which there is no probe.
-    if !context.is_hosted() {
+    if !context.has_own_sandbox() {
         let Compared { findings, count } = samples?;
         if count == 0 {
             return Err(Skip::blocked(NO_CASE));
@@ -187,7 +187,7 @@ impl<'a> Releases<'a> {
         // The context generates its blocks only once.
         let generated = Generated::of(old_context);
         let sample = if old.uses_network()
-            && let Ok((_, first)) = old_context.first_response()
+            && let Ok((_, first)) = old_context.request_new_key()
         {
             first.decision.metadata
         } else {
@@ -223,7 +223,7 @@ impl<'a> Releases<'a> {
         let request = |release: &Probe<'_>| {
             release.check(block).ok()?;
             match release.read(block, self.sample.as_deref()).ok()? {
-                KeySource::ObservedRequest(request) => Some(request),
+                KeySource::Request(request) => Some(request),
                 KeySource::Recipe(_) => None,
             }
         };
@@ -286,7 +286,7 @@ impl<'a> Releases<'a> {
         let comparison = match (&written.key, self.new.read(block, metadata)) {
             // This comes before the test for equality, which ignores how the host is to read the
             // key from a KMS's response.
-            (KeySource::ObservedRequest(old), Ok(KeySource::ObservedRequest(new)))
+            (KeySource::Request(old), Ok(KeySource::Request(new)))
                 if self.old.is_kms()
                     && self.new.is_kms()
                     && old.key_in_response != new.key_in_response =>
@@ -298,7 +298,7 @@ impl<'a> Releases<'a> {
             }
             (old, Ok(new)) if *old == new => Comparison::Same,
             (_, Err(refusal)) => Comparison::Lost(refusal.to_string()),
-            (KeySource::ObservedRequest(old), Ok(KeySource::ObservedRequest(new))) => {
+            (KeySource::Request(old), Ok(KeySource::Request(new))) => {
                 let loss = self.tolerance.loss(old, &new);
                 match loss.or_else(|| self.edited_value(block)) {
                     Some(loss) => Comparison::Lost(loss),
@@ -487,10 +487,10 @@ impl<'a> Releases<'a> {
         let budget = Budget::new(self.old, EXTRA_BUDGET);
         let mut keys = Vec::new();
         for (trial, response) in generated.blocks.working() {
-            // `Trial::written` hides a key that is too weak to encrypt, and so protects no data.
-            let is_weak = response.written.is_some() && trial.written().is_none();
+            // A key that is too weak to encrypt protects no data.
+            let is_weak = response.written.is_some() && trial.strong_key().is_none();
             if !is_weak {
-                keys.push((&trial.block, trial.written().cloned()));
+                keys.push((&trial.block, trial.strong_key().cloned()));
             }
         }
 
@@ -523,7 +523,7 @@ impl<'a> Releases<'a> {
         let Written {
             metadata,
             key: KeySource::Recipe(key),
-        } = main.written()?
+        } = main.strong_key()?
         else {
             return None;
         };

@@ -35,7 +35,7 @@ use crate::service::{Field, Variation};
 use crate::subject::Settings;
 use run::Run;
 
-pub(super) use outages::{intended_fallbacks, report_outages};
+pub(super) use outages::{intended_fallbacks, outage_traps};
 pub(super) use rejections::note_hidden_rejections;
 pub(super) use sent_secrets::ExampleSecret;
 
@@ -128,9 +128,9 @@ impl<'a> Original<'a> {
     /// Runs at most `share` variations.
     fn vary(&self, share: usize, results: &mut Variations) {
         for (index, change) in self.changes().enumerate() {
-            let is_late = results.count >= MINIMUM_VARIATIONS
-                && self.context.probe().is_some_and(Probe::is_late);
-            if index == share || is_late || self.context.has_timed_out() {
+            let is_past_deadline = results.count >= MINIMUM_VARIATIONS
+                && self.context.probe().is_some_and(Probe::is_past_deadline);
+            if index == share || is_past_deadline || self.context.has_timed_out() {
                 results.is_partial = true;
                 return;
             }

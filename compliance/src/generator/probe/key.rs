@@ -32,13 +32,13 @@ pub(crate) enum KeySource {
     /// The host derives it.
     Recipe(Recipe),
     /// A service returns it.
-    ObservedRequest(ObservedRequest),
+    Request(ObservedRequest),
 }
 
 impl KeySource {
     pub(crate) fn request(&self) -> Option<&ObservedRequest> {
         match self {
-            Self::ObservedRequest(request) => Some(request),
+            Self::Request(request) => Some(request),
             Self::Recipe(_) => None,
         }
     }
@@ -172,7 +172,7 @@ pub(super) fn write(call: &Call<'_>) -> Result<Response, Refusal> {
 pub(super) fn read(call: &Call<'_>, metadata: Option<&str>) -> Result<KeySource, Refusal> {
     Ok(match provide(call, metadata)? {
         Some(recipe) => KeySource::Recipe(recipe),
-        None => KeySource::ObservedRequest(call.request().unwrap_or_default()),
+        None => KeySource::Request(call.request().unwrap_or_default()),
     })
 }
 

@@ -207,7 +207,7 @@ fn unwrap_request(
     let (mut parts, _usage) = protocol.stored_parts(metadata).map_err(refusal)?;
     let (url, body) = protocol.unwrap_request_of(&mut parts).map_err(refusal)?;
 
-    Ok(KeySource::ObservedRequest(ObservedRequest::of_kms(
+    Ok(KeySource::Request(ObservedRequest::of_kms(
         protocol.service(),
         url,
         &body,

@@ -61,7 +61,7 @@ pub(super) fn service_failure(context: &Context<'_>) -> CheckResult {
 
     // If the main block passes, the block of an example may still trap during an outage.
     if findings.is_empty() {
-        findings = variations::report_outages(context);
+        findings = variations::outage_traps(context);
     }
 
     variations::note_hidden_rejections(context, |rejection| hides_rejection(context, rejection));

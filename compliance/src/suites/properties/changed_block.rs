@@ -7,10 +7,10 @@
 //!
 //! | Map of [`Changes`] | Example | Verdict |
 //! |---|---|---|
-//! | `lost` | Old data is read with the new `iterations` | A finding |
-//! | `selecting` | Another `key_name` selects another key | A finding, unless declared |
-//! | `selecting_with_mock` | The same, seen with the mock | A note, unless declared |
-//! | `rerouting` | A KMS's request goes to another host | A note, unless declared |
+//! | `wrong_parameters` | Old data is read with the new `iterations` | A finding |
+//! | `other_key` | Another `key_name` selects another key | A finding, unless declared |
+//! | `other_key_with_mock` | The same, seen with the mock | A note, unless declared |
+//! | `other_route` | A KMS's request goes to another host | A note, unless declared |
 //!
 //! A *finding* fails the component, and a note does not. An attribute is *declared* if the case
 //! file lists it in `selects_key`. The *main block* is that of the case file's `[provide]`.
@@ -49,14 +49,14 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     }
 
     let declarable = changes
-        .selecting
+        .other_key
         .iter()
         .map(|(name, finding)| DeclarableFinding {
             declaration: Declaration::SelectsKey,
             name: name.clone(),
             finding: suggest_second_identity(generated, changes, name, finding),
         });
-    let mut findings: Vec<_> = changes.lost.values().cloned().collect();
+    let mut findings: Vec<_> = changes.wrong_parameters.values().cloned().collect();
     findings.extend(generated.apply_declarations(declarable.collect()));
 
     note_possible_losses(generated, changes);
@@ -90,8 +90,13 @@ fn suggest_second_identity(
 /// Notes the edits that change only a request's route, or that gave another key only with the mock.
 fn note_possible_losses(generated: &Generated<'_>, changes: &Changes) {
     let context = generated.context;
-    for (name, finding) in changes.rerouting.iter().chain(&changes.selecting_with_mock) {
-        let is_reported = changes.selecting.contains_key(name) || changes.lost.contains_key(name);
+    for (name, finding) in changes
+        .other_route
+        .iter()
+        .chain(&changes.other_key_with_mock)
+    {
+        let is_reported =
+            changes.other_key.contains_key(name) || changes.wrong_parameters.contains_key(name);
         // Every network provider has an address, and its author can do nothing about that.
         let is_inevitable =
             generated.probe.is_network_key_provider() && is_mock_address(generated, name);
@@ -112,7 +117,7 @@ fn untrue_declarations(generated: &Generated<'_>, changes: &Changes) -> Vec<Find
         .tested
         .iter()
         .filter(|name| generated.context.declares(Declaration::SelectsKey, name))
-        .filter(|name| !changes.affects_reading(name))
+        .filter(|name| !changes.has_reading_problem(name))
         .map(|name| {
             Finding::new(
                 format!("`{name}`, which is declared in `selects_key`"),
@@ -143,7 +148,7 @@ pub(crate) fn attributes_that_select_the_key(context: &Context<'_>) -> Vec<Strin
         .changes
         .get()
         .into_iter()
-        .flat_map(|changes| changes.unreadable_after());
+        .flat_map(|changes| changes.attributes_that_lose_data());
     let declared = context
         .declared()
         .into_iter()

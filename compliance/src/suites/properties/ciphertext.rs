@@ -176,7 +176,7 @@ fn other_blocks(
     example: &ExampleExchange<'_>,
 ) -> Vec<Finding> {
     let problem = |block: &TrialBlock| block_problem(generated, example, block);
-    let blocks = generated.blocks.ordinary();
+    let blocks = generated.blocks.sample();
     let failures = budget.map(blocks, |block| Some((block.clone(), problem(block)?)));
     let examples = generated.smallest_failures(failures.into_iter().flatten().collect(), problem);
 
@@ -263,7 +263,7 @@ fn authenticated_data(generated: &Generated<'_>) -> Vec<Finding> {
         .blocks
         .trials()
         .iter()
-        .filter_map(|trial| Some((trial.block.clone(), problem(&trial.written()?.key)?)));
+        .filter_map(|trial| Some((trial.block.clone(), problem(&trial.strong_key()?.key)?)));
     let examples = generated.smallest_failures(failures.collect(), |block| {
         problem(&generated.probe.run(block).ok()?.written?.key)
     });
@@ -287,7 +287,7 @@ fn lacks_any(key: &KeySource, values: &[String]) -> bool {
 /// The unwrap request, which stands for the key of a KMS component.
 fn request(key: &KeySource) -> Option<&ObservedRequest> {
     match key {
-        KeySource::ObservedRequest(request) => Some(request),
+        KeySource::Request(request) => Some(request),
         KeySource::Recipe(_) => None,
     }
 }

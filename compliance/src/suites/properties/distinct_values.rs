@@ -183,7 +183,7 @@ fn same_effect(
     }
 
     // If no family shows an effect, `generated/effect` reports the attribute.
-    let family = generated.blocks.widest_family(index)?;
+    let family = generated.blocks.largest_family_with_effect(index)?;
     let pairs = pairs_with_same_effect(&family, attribute);
 
     // A KMS component may send a name in lower case, and only the service knows whether case
@@ -252,10 +252,10 @@ fn mistaken_choice(
     // "hash must be sha256 or sha512", or the attribute's description names them.
     let (_, refusal) = blocks
         .refusals(attribute)
-        .find(|(block, _)| block.value(attribute).is_some_and(values::is_unknown))?;
+        .find(|(block, _)| block.value(attribute).is_some_and(values::is_made_up))?;
     let naming_text = format!("{refusal} {}", attribute.description);
 
-    let family = blocks.widest_family(index)?;
+    let family = blocks.largest_family_with_effect(index)?;
     // The case of a unit, as in `1m`, may matter.
     let choices = family
         .iter()

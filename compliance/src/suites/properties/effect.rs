@@ -178,7 +178,7 @@ fn without_effect<'a>(
     let proofs = Budget::new(generated.probe, BUDGET);
     idle.retain(|VariedAttribute { attribute, .. }| {
         let is_proved = is_proved_by_case(generated, &proofs, attribute)
-            || ExampleSecret::all(context, &attribute.name).any(|secret| secret.is_sent())
+            || ExampleSecret::all(context, &attribute.name).any(|secret| secret.affects_requests())
             || is_in_later_request(context, attribute);
         !is_proved
     });
@@ -195,7 +195,7 @@ fn is_shown_or_declared(generated: &Generated<'_>, varied: &VariedAttribute<'_>)
     // `generated/changed-block` may have seen the attribute change how stored data is read, or
     // change a new key once the mock has responded.
     let changes = changes_of_blocks(generated);
-    if changes.affects_reading(name) || changes.effective_with_mock.contains(name) {
+    if changes.has_reading_problem(name) || changes.effective_with_mock.contains(name) {
         return true;
     }
 
@@ -405,7 +405,7 @@ fn changes_reading(
     varied: &VariedAttribute<'_>,
 ) -> bool {
     let Generated { context, probe, .. } = generated;
-    let written = varied.original.written();
+    let written = varied.original.strong_key();
     let Some(own) = written.and_then(|written| written.metadata.as_deref()) else {
         return false;
     };

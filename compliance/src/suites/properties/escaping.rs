@@ -106,7 +106,7 @@ fn is_unseen(generated: &Generated<'_>, index: usize, name: &str) -> bool {
 
     may_be_sent
         && !generated.blocks.has_effect(index)
-        && !ExampleSecret::all(context, name).any(|secret| secret.is_sent())
+        && !ExampleSecret::all(context, name).any(|secret| secret.affects_requests())
 }
 
 impl RequestSyntax {

@@ -7,9 +7,6 @@
 //! - `generated/may-encrypt` requires that a block's key has no weakness, unless the block asks for
 //!   a low cost or length.
 //! - `generated/round-trip` requires that the metadata of each strong key reproduces that key.
-//!
-//! [`Response::written`] is a block's new key, weak or not. [`Trial::written`] is the same key, but
-//! only if it is strong.
 
 use std::collections::BTreeSet;
 
@@ -87,13 +84,13 @@ fn note_weak_choice(
     // The attribute is certainly the cause only if changing it alone makes a strong block weak. If
     // the main block is weak itself, as with a weak default, `provide/may-encrypt` reports that.
     let main = generated.main;
-    if main.written().is_none() {
+    if main.strong_key().is_none() {
         return;
     }
 
     let strong_values: Vec<_> = derived
         .iter()
-        .filter(|(trial, _)| trial.written().is_some())
+        .filter(|(trial, _)| trial.strong_key().is_some())
         .map(|(trial, _)| trial.block.value(attribute))
         .collect();
 
@@ -133,7 +130,7 @@ pub(super) fn round_trip(generated: &Generated<'_>) -> CheckResult {
         .blocks
         .working()
         .filter(|(_, response)| recipe(response).is_some())
-        .filter(|(trial, _)| trial.written().is_some())
+        .filter(|(trial, _)| trial.strong_key().is_some())
         .collect();
     if trials.is_empty() {
         return not_applicable(NOT_DERIVED);
@@ -204,7 +201,7 @@ fn recovery_problem(probe: &Probe<'_>, block: &TrialBlock, response: &Response) 
         Ok(key) if key == written.key => return None,
         // A network provider may make a new key by itself, but need its service to recover it.
         // Offline, it gets no response, so there is nothing to compare.
-        Ok(KeySource::ObservedRequest(_)) => return None,
+        Ok(KeySource::Request(_)) => return None,
         Ok(KeySource::Recipe(_)) => "gives a different key".to_owned(),
         Err(refusal) => format!("is refused ({refusal})"),
     };
@@ -234,7 +231,7 @@ pub(crate) fn blocks_for_salts<'a>(generated: &'a Generated<'_>) -> Vec<&'a Tria
         .blocks
         .working()
         .filter_map(|(trial, response)| {
-            let fields = metadata_format(trial.written()?.metadata.as_deref()?);
+            let fields = metadata_format(trial.strong_key()?.metadata.as_deref()?);
             // The remainder decides the padding in base64.
             let salts: Vec<_> = recipe(response)?
                 .outline()
@@ -258,6 +255,6 @@ pub(crate) fn blocks_for_salts<'a>(generated: &'a Generated<'_>) -> Vec<&'a Tria
 fn recipe(response: &Response) -> Option<&Recipe> {
     match &response.written.as_ref()?.key {
         KeySource::Recipe(recipe) => Some(recipe),
-        KeySource::ObservedRequest(_) => None,
+        KeySource::Request(_) => None,
     }
 }

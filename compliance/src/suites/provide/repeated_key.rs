@@ -27,10 +27,9 @@ pub(super) fn check(context: &Context<'_>, first: &Provided) -> Option<Finding> 
         return None;
     }
 
-    // `first_response` is not cached: it calls the provider again.
     let (response, traffic) = context
         .service
-        .watch(Variation::None, || context.first_response());
+        .watch(Variation::None, || context.request_new_key());
     let (settings, second) = response.ok()?;
     if second.key != first.key || is_configured(&settings, &first.key) {
         return None;

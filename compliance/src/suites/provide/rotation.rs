@@ -1,6 +1,6 @@
 //! Reminds the author of a network key provider to test a rotation, which the suite cannot cause.
 
-use crate::context::{Context, with_decryption};
+use crate::context::{Context, with_decryption_keys};
 use crate::subject::Settings;
 
 const NOTE: &str = "not covered: a rotation of the service's key; add a case with the known key of an older version, as in docs/guide/secret-store-provider.md#test-a-rotation";
@@ -14,7 +14,7 @@ pub(super) fn note_if_untested(context: &Context<'_>, main: &Settings, metadata:
 
 /// Whether a case of the main block has a known key from another secret than a new key's.
 fn has_older_key(context: &Context<'_>, main: &Settings, metadata: Option<&str>) -> bool {
-    let main = with_decryption(main);
+    let main = with_decryption_keys(main);
     let secrets_for = |metadata: Option<&str>| {
         context.subject.decide(&main, metadata).ok()?;
         Some(context.subject.visible_secrets())

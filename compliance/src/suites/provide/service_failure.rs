@@ -7,7 +7,7 @@
 use keyhost_sandbox::observer::Outage;
 
 use crate::check::{CheckResult, Finding, completed, not_applicable};
-use crate::context::{Context, with_decryption};
+use crate::context::{Context, with_decryption_keys};
 use crate::interruption::{self, Interruption};
 use crate::service::Variation;
 use crate::skip::Skip;
@@ -22,8 +22,8 @@ const FAILURES: [Outage; 5] = [
 ];
 
 pub(super) fn check(context: &Context<'_>) -> CheckResult {
-    let (settings, first) = context.first_response()?;
-    let decrypting = with_decryption(&settings);
+    let (settings, first) = context.request_new_key()?;
+    let decrypting = with_decryption_keys(&settings);
     let is_recoverable = |new: &Provided| {
         context
             .subject

@@ -44,7 +44,7 @@ impl Tolerance {
             .blocks
             .trials()
             .iter()
-            .filter_map(|trial| trial.written()?.key.request())
+            .filter_map(|trial| trial.strong_key()?.key.request())
             .map(ObservedRequest::segments);
         let mut constants: BTreeSet<_> = urls
             .reduce(|all, one| &all & &one)
@@ -127,7 +127,7 @@ impl Tolerance {
         }
 
         // A service may bind a ciphertext to any field, as it does to associated data.
-        let name = old.field_added_by(new)?;
+        let name = old.part_added_by(new)?;
         Some(format!(
             "the request adds {name}, which the old release did not send"
         ))

@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::Compared;
 use crate::check::{Finding, completed};
-use crate::context::{Context, with_decryption};
+use crate::context::{Context, with_decryption_keys};
 use crate::generator::unquoted;
 use crate::kms::StoredParts;
 use crate::skip::Skip;
@@ -89,7 +89,7 @@ pub(super) fn loss_on_rollback(old: &Context<'_>, new: &Context<'_>) -> Option<S
 /// there is no fresh response, because only that shows what the release actually writes.
 fn samples<'a>(old: &Context<'a>) -> Result<Vec<Sample<'a>>, Skip> {
     let (case, _) = old.provide_case()?;
-    let (_, first) = old.first_response()?;
+    let (_, first) = old.request_new_key()?;
     let mut samples = vec![Sample {
         name: "new metadata",
         attributes: &case.attributes,
@@ -112,7 +112,7 @@ fn samples<'a>(old: &Context<'a>) -> Result<Vec<Sample<'a>>, Skip> {
 /// Returns `None` if the releases cannot be compared on this sample.
 fn compare(writer: &Context<'_>, reader: &Context<'_>, sample: &Sample<'_>) -> Option<Recovery> {
     // A block may take its input from another provider, which must then offer a decryption key.
-    let before = with_decryption(&writer.settings(sample.attributes).ok()?);
+    let before = with_decryption_keys(&writer.settings(sample.attributes).ok()?);
 
     // If the reader rejects the sample's attributes, for example because they were renamed, the
     // `[provide]` block of its own case file is the closest substitute.
@@ -122,7 +122,7 @@ fn compare(writer: &Context<'_>, reader: &Context<'_>, sample: &Sample<'_>) -> O
         .filter(|settings| reader.subject.build(settings).is_ok());
     let is_substitute = same_block.is_none();
     let block = same_block.or_else(|| reader.provide_case().ok().map(|(_, settings)| settings))?;
-    let after = with_decryption(&block);
+    let after = with_decryption_keys(&block);
 
     let metadata = sample.metadata.as_deref();
     match (writer.subject.kms(), reader.subject.kms()) {

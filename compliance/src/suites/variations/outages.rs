@@ -16,7 +16,7 @@ use crate::recorded::Variations;
 use crate::subject::{FailureKind, Settings};
 
 /// Adds the notes about hidden outages to the running check, and returns the findings about traps.
-pub(crate) fn report_outages(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn outage_traps(context: &Context<'_>) -> Vec<Finding> {
     let results = super::results(context);
     for note in results.hidden_outages.values() {
         context.note(note);

@@ -28,7 +28,7 @@ pub(super) fn omitted<'a>(original: &Original<'a>, field: &Field, varied: &Run) 
     let usual = &original.run;
     // The rule is for an `open` that returns an error, not for a trap. After a success, `close`
     // revokes.
-    if !varied.calls.is_refused {
+    if !varied.calls.has_open_returned_error {
         return None;
     }
     // A request that matches no entry may be another way to revoke.

@@ -56,7 +56,7 @@ pub(super) struct Calls {
     pub(super) plain_outputs: Map<String, Value>,
     pub(super) secret_outputs: Vec<(String, Vec<u8>)>,
     /// Whether `open` returned an error.
-    pub(super) is_refused: bool,
+    pub(super) has_open_returned_error: bool,
     pub(super) requests_of_open: usize,
     pub(super) requests_before_close: usize,
 }
@@ -92,7 +92,7 @@ impl Calls {
 
     fn record_lease(&mut self, context: &Context<'_>, example: &Example, resource: &dyn Ephemeral) {
         let opened = self.record(context, "open", || resource.open());
-        self.is_refused = is_refusal(&opened);
+        self.has_open_returned_error = is_refusal(&opened);
         let Ok(opened) = opened else {
             return;
         };

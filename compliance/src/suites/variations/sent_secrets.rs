@@ -46,7 +46,7 @@ impl<'a> ExampleSecret<'a> {
     }
 
     /// Whether a request contains the secret, or depends on it.
-    pub(crate) fn is_sent(&self) -> bool {
+    pub(crate) fn affects_requests(&self) -> bool {
         let usual = self.requests_with(&self.value);
         let is_visible = self.value.len() >= MINIMUM_LENGTH
             && contains_whole(&usual.concat(), self.value.as_bytes());

@@ -59,10 +59,10 @@ pub(super) fn record(
     };
 
     let (examples, consequence) = match cause {
-        Cause::Parameters => (&mut changes.lost, UNREADABLE),
-        Cause::OtherKey => (&mut changes.selecting, UNREADABLE),
+        Cause::Parameters => (&mut changes.wrong_parameters, UNREADABLE),
+        Cause::OtherKey => (&mut changes.other_key, UNREADABLE),
         Cause::Route => (
-            &mut changes.rerouting,
+            &mut changes.other_route,
             "keeps existing data readable only if the service still uses the same key",
         ),
     };
@@ -132,8 +132,7 @@ fn is_rerouted(
     edit: &Edit<'_>,
     read: &Result<KeySource, Refusal>,
 ) -> bool {
-    let (KeySource::ObservedRequest(key), Ok(KeySource::ObservedRequest(read))) = (edit.key, read)
-    else {
+    let (KeySource::Request(key), Ok(KeySource::Request(read))) = (edit.key, read) else {
         return false;
     };
 

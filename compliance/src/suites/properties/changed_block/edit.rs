@@ -50,7 +50,7 @@ impl Edit<'_> {
             // An exceeded limit is no loss, because the operator can configure the host's limits.
             (_, Err(Refusal::Limit(_))) => return None,
             (_, Err(refusal)) => refusal.to_string(),
-            (KeySource::ObservedRequest(key), Ok(KeySource::ObservedRequest(read))) => {
+            (KeySource::Request(key), Ok(KeySource::Request(read))) => {
                 format!("the request {}", key.difference(read))
             }
             (KeySource::Recipe(key), Ok(KeySource::Recipe(read))) => key.difference(read),

@@ -121,7 +121,7 @@ fn edits_between_bases<'a>(generated: &Generated<'a>, changes: &Changes) -> Vec<
         let seems_harmless = changed.iter().all(|attribute| {
             probe.attributes.contains(attribute)
                 && !attribute.kind.is_hidden()
-                && !changes.affects_reading(&attribute.name)
+                && !changes.has_reading_problem(&attribute.name)
         });
 
         if seems_harmless {
@@ -134,7 +134,7 @@ fn edits_between_bases<'a>(generated: &Generated<'a>, changes: &Changes) -> Vec<
 
 /// Returns `None` if `before` gives no key that may encrypt, or if `after` does not work.
 fn edit_between<'a>(before: &'a Trial, after: &'a Trial) -> Option<Edit<'a>> {
-    let written = before.written()?;
+    let written = before.strong_key()?;
     let next_key = match &after.result.as_ref().ok()?.written {
         Some(next) => NextKey::Known(&next.key),
         None => NextKey::NeedsService,
@@ -173,7 +173,7 @@ fn other_formats(generated: &Generated<'_>) -> Vec<StoredData> {
     let mut seen: BTreeSet<_> = blocks
         .trials()
         .iter()
-        .filter_map(|trial| trial.written()?.metadata.as_deref())
+        .filter_map(|trial| trial.strong_key()?.metadata.as_deref())
         .map(metadata_format)
         .collect();
 
@@ -212,7 +212,7 @@ fn read_after_each(
 
     // No declaration excuses a wrong cost, hash or length, so the report must not offer one.
     changes
-        .selecting
-        .retain(|name, _| !changes.lost.contains_key(name));
+        .other_key
+        .retain(|name, _| !changes.wrong_parameters.contains_key(name));
     count
 }

@@ -5,9 +5,9 @@
 //! server. It writes data under the case file's *main block*, edits one attribute at a time, and
 //! reads the data under each edited block that the mock accepts. The results go into [`Changes`]:
 //!
-//! - `lost`: the data is read with the edited block's cost, hash or length. This always fails the
-//!   component.
-//! - `selecting_with_mock`: the read gives another key, or none. This is only a note, because the
+//! - `wrong_parameters`: the data is read with the edited block's cost, hash or length. This always
+//!   fails the component.
+//! - `other_key_with_mock`: the read gives another key, or none. This is only a note, because the
 //!   edit may name another secret of the service, or a KDF may run inside the component.
 //! - `accepted_by_mock`: whether every accepted value reads the same key. If so, the attribute need
 //!   not be declared in `selects_key`, although it changes the first request.
@@ -88,10 +88,10 @@ impl<'a> MainData<'a> {
             .flat_map(|family| family.into_iter().skip(1));
 
         for other in others.take(MAXIMUM_VALUES) {
-            if changes.lost.contains_key(&attribute.name) {
+            if changes.wrong_parameters.contains_key(&attribute.name) {
                 break;
             }
-            if self.probe.is_late() {
+            if self.probe.is_past_deadline() {
                 changes.unfinished.insert(attribute.name.clone());
                 break;
             }
@@ -107,7 +107,7 @@ impl<'a> MainData<'a> {
         for block in self.other_identities(attribute).take(MAXIMUM_VALUES) {
             // This result serves to excuse the attribute's offline edits. Those have the same
             // deadline, and mark the attribute as unfinished if they are left out.
-            if !self.probe.is_late() && new_key(&self.probe, block).is_some() {
+            if !self.probe.is_past_deadline() && new_key(&self.probe, block).is_some() {
                 let read = self.probe.read(block, self.written.metadata.as_deref());
                 self.record_reading(attribute, &read, changes);
             }
@@ -170,7 +170,7 @@ impl<'a> MainData<'a> {
             .as_ref()
             .is_ok_and(|read| takes_parameter_from_block(attribute, &edit, read));
         // An earlier value may already have a note. One is enough, but a loss replaces it.
-        if !is_lost && changes.affects_reading(name) {
+        if !is_lost && changes.has_reading_problem(name) {
             return;
         }
         // A read that still gives the same key is no loss, whatever its recipe.
@@ -186,10 +186,10 @@ impl<'a> MainData<'a> {
         let actual = format!("{} {UNREADABLE}: {problem}", edit.describe(attribute));
         let finding = self.generated.finding(after, EXPECTED, actual);
         if is_lost {
-            changes.selecting_with_mock.remove(name);
-            changes.lost.insert(name.clone(), finding);
+            changes.other_key_with_mock.remove(name);
+            changes.wrong_parameters.insert(name.clone(), finding);
         } else {
-            changes.selecting_with_mock.insert(name.clone(), finding);
+            changes.other_key_with_mock.insert(name.clone(), finding);
         }
     }
 }
