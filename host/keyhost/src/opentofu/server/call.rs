@@ -9,8 +9,9 @@
 //! [`serve_call`] finds the call's *unit*: the state that `tofu` works on, with its module and
 //! configuration. If the agent *declines* the call, the client uses [`call_directly`] instead.
 //!
-//! To refuse a call, return an error, which `request::handle` records in the agent's journal. The
-//! journal's `refusals` are only for those that a command such as `rekey` must tell apart.
+//! To refuse a call, return an error. `request::handle` records it in the agent's journal, unless
+//! the call is a write with read-only access. The journal's `refusals` are for those that a command
+//! such as `rekey` must tell apart.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

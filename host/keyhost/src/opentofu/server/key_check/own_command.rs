@@ -169,7 +169,8 @@ impl KeyProviders<'_> {
     }
 
     /// Checks one of the files that `keyhost state` rewrites. `is_named` says whether the user has
-    /// named the configuration, as with `--config`, which then applies to every file.
+    /// named the configuration, as with `--config`, which then applies to every file. Only the
+    /// variables of opaque blocks are then compared with `tofu`'s.
     #[doc(hidden)]
     pub fn check_state_file(
         &self,

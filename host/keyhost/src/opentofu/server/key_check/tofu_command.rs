@@ -87,7 +87,7 @@ pub(crate) fn check_inputs(
 ) -> Result<()> {
     // OpenTofu's versions can parse one command line differently, and every reading must pass.
     for reading in caller.readings() {
-        // A client sends `tofu`'s environment with its first request. Later ones need no check.
+        // A client sends `tofu`'s environment with each request that needs this check.
         let Some(theirs) = &reading.environment else {
             continue;
         };

@@ -182,7 +182,7 @@ impl Facts {
         }
     }
 
-    /// The user gave keyhost a value, and `tofu`'s only may differ. So the data can settle it.
+    /// The user gave keyhost a value, and `tofu`'s is uncertain, so the data can settle the doubt.
     fn possible_override(&self) -> Verdict {
         if self.state == Proof::Confirms || self.plan == Proof::Confirms {
             Allow
