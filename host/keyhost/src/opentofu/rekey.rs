@@ -442,7 +442,7 @@ impl Module<'_> {
             .key_provider()
             .ok_or_else(|| RekeyError::NoKeyProvider(named.address.clone()))?;
         // The module's own `encryption` block must still read the state afterwards, unless the user
-        // is migrating away from it. That also holds if `Module` had to drop the user's
+        // is migrating away from it. The user is still doing so if `Module` has dropped their
         // `--migrate-from`, which it does for a location that the module is not initialized for.
         let leaves_own_block = !migration.keeps_own_block() || self.runner.has_dropped_migration;
         if !leaves_own_block {

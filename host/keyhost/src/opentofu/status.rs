@@ -486,7 +486,7 @@ impl Status {
         if !self.exists {
             Proof::Absent
         } else if !has_own_key {
-            // The configured key does not read an unencrypted state either, or a fallback's.
+            // This includes an unencrypted state, and one that only a fallback decrypts.
             Proof::Unreadable
         } else if self.changes_access {
             Proof::OtherReaders

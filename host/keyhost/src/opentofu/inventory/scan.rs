@@ -74,7 +74,8 @@ impl Inventory<'_> {
             }
         }
 
-        // Judging starts servers, so they can be told only now.
+        // Tell the servers which configuration the command's variables are meant for. Judging
+        // starts them, so this has to follow it.
         for server in &self.servers {
             lock(&server.agent().named_config).clone_from(&named_config);
         }

@@ -416,7 +416,7 @@ enum Purpose {
     State(String),
 }
 
-/// Limits how many jobs run at once.
+/// Limits how many jobs run at once, and allows only one for each [`Purpose`].
 struct Slots {
     usage: Mutex<Usage>,
     changed: Condvar,

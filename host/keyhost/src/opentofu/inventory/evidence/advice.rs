@@ -5,8 +5,8 @@
 //! backend settings. The errors and warnings about missed states include one, with the module's own
 //! files filled in where keyhost can guess them. A [`Suggestion`] only affects that text.
 //!
-//! [`ModuleBlockContent`] selects the suggested body. `Empty` is `module "app" {}`, which confirms
-//! that the `backend` block and the environment name the only location. `Everything` asks for the
+//! [`ModuleBlockContent`] selects the suggested body. `Empty` is `module "app" {}`, which declares
+//! the location that the `backend` block and the environment name. `Everything` asks for the
 //! backend's type and a file with all of its settings.
 
 use std::fs;
