@@ -94,6 +94,13 @@ pub(crate) struct Activity {
 }
 
 impl Activity {
+    /// `tofu` sends the agent the metadata of each encrypted state that it reads.
+    pub(crate) fn has_read_encrypted_state(&self) -> bool {
+        self.stored
+            .iter()
+            .any(|(target, _)| *target == TargetName::State)
+    }
+
     /// The metadata that may belong to the data of a target, most likely first.
     pub(crate) fn candidates(&self, target: &TargetName) -> Vec<StoredMetadata> {
         // A named data source also sends metadata through the key providers of the default.

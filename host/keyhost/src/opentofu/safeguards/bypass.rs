@@ -150,10 +150,9 @@ impl Check {
                 Backend::saved(&directory, &data).unwrap_or_else(|| Backend::implicit(&directory));
 
             self.warn_about_test_state(agent, &directory);
-            // After a failure or an interrupt, the user should not wait for a backend. If `tofu`
-            // has rejected an unencrypted state, the diagnosis has reported it already.
+            // After a failure or an interrupt, the user should not wait for a backend.
             if outcome == Outcome::Failed
-                && (!backend.is_local() || called_agent_from(agent, &directory))
+                && (!backend.is_local() || is_already_reported(agent, &directory, &backend))
             {
                 continue;
             }
@@ -453,6 +452,19 @@ fn called_agent_from(agent: &Agent, directory: &Path) -> bool {
     lock(&agent.journal.activity)
         .keys()
         .any(|(served, _)| served == directory)
+}
+
+/// Whether a `tofu` of a failed command may have stopped at an unencrypted local state, such as
+/// Terragrunt's copy of one. [`diagnosis::after_command`] has then reported that state, or the agent
+/// has refused the module with other advice.
+fn is_already_reported(agent: &Agent, directory: &Path, backend: &Backend) -> bool {
+    lock(&agent.journal.activity)
+        .iter()
+        .filter(|((served, _), activity)| {
+            served == directory && !activity.has_read_encrypted_state()
+        })
+        .filter_map(|((_, workspace), _)| backend.state_path(workspace))
+        .any(|state| is_file_encrypted(&state) == Some(false))
 }
 
 /// Whether a state is encrypted, and has metadata, none of which is keyhost's.

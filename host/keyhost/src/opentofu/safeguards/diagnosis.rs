@@ -95,13 +95,9 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
         findings.extend(damage.map(Finding::DamagedState));
         findings.extend(errored::after_failure(agent, &directory));
 
-        // `tofu` sends the agent the metadata of each encrypted state that it reads. If it has sent
-        // none, it may have rejected the state, unless unencrypted states are allowed.
-        let read_encrypted_state = activity
-            .stored
-            .iter()
-            .any(|(target, _)| *target == TargetName::State);
-        if !read_encrypted_state
+        // If `tofu` has read no encrypted state, it may have rejected the state, unless unencrypted
+        // states are allowed.
+        if !activity.has_read_encrypted_state()
             && migration.method() != Some(&OtherMethod::Unencrypted)
             && !reads_unencrypted(agent, &directory)
         {
