@@ -95,9 +95,11 @@ fn is_stale(
     methods: &[OwnMethod],
     kind: BlockKind,
 ) -> bool {
+    let is_remote = matches!(name, TargetName::Remote(_));
+    let is_foreign_state = is_remote && methods.first() == Some(&OwnMethod::Other);
+
     methods.iter().enumerate().any(|(index, method)| {
-        let is_remote_primary =
-            matches!(name, TargetName::Remote(_)) && has_primary_key(methods, index);
+        let is_remote_primary = is_remote && has_primary_key(methods, index);
 
         // The user wrote this block, and chooses a remote state's first method as freely as in the
         // configuration. In a generated block, it may be left over from an older configuration.
@@ -109,8 +111,10 @@ fn is_stale(
             Judgement::Accepted => false,
             Judgement::Refused => true,
             // Another module's state may need a key that this configuration lacks. So a remote
-            // state may have one, but not as a fallback.
-            Judgement::Unknown => !is_remote_primary,
+            // state may have one first. It may fall back to one only if its first key is not from
+            // keyhost either, as while its owners change their passphrase: outsiders can already
+            // write that state.
+            Judgement::Unknown => !is_remote_primary && !is_foreign_state,
         }
     })
 }
