@@ -214,7 +214,7 @@ fn names_key_version(pointer: &str) -> bool {
 }
 
 /// Rewrites the returned values wherever the response has them, so that the response stays
-/// consistent. That includes each field that may be a version alone: a number of up to four digits.
+/// consistent. That includes each field that may be a version alone, such as `3` or `v3`.
 fn rewrite_leaves(response: &mut Value, returned: &[Returned], rewrite: &dyn Fn(&str) -> String) {
     let pointers: Vec<_> = leaves(response)
         .into_iter()

@@ -470,8 +470,8 @@ impl Observation {
         self.record(context, channel, resource.renew(&private).map(describe));
         if channel == Channel::Results {
             self.records = resource.records();
-            // A network component may keep those secrets in a record too, so only the names, which
-            // are not encrypted, are compared. Any other component's records are compared in full.
+            // A network component that can read secrets may keep them in a record too. Only the
+            // names of its records, which are not encrypted, are compared.
             if may_hold_secrets && context.uses_network() {
                 for (_, value) in &mut self.records {
                     value.clear();
