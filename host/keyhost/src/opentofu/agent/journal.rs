@@ -137,6 +137,9 @@ pub(crate) struct RequestError {
 pub(crate) struct Refusals {
     /// `tofu` tried to write with read-only access.
     pub(crate) write: bool,
+    /// The latest failure to decrypt the state showed that it has another key. A key that is merely
+    /// unavailable shows nothing.
+    pub(crate) other_key: bool,
     /// The state had other fields than those that `rekey` checked.
     pub(crate) new_fields: bool,
     /// The key would have come from another configuration than the one that `rekey` checked.

@@ -66,7 +66,10 @@ impl Undecryptable<'_> {
         let message = self.describe(summary.at(&module_suffix(unit)));
 
         agent.journal.record(caller, |activity| {
-            activity.decryption_failure = Some(message.clone())
+            activity.decryption_failure = Some(message.clone());
+            if call.target == TargetName::State {
+                activity.refusals.other_key = self.has_other_key();
+            }
         });
         agent
             .journal

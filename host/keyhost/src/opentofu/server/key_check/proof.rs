@@ -144,8 +144,8 @@ enum PulledState {
     /// The key decrypted the state, but `tofu`'s output could not be parsed.
     Garbled,
     Missing,
-    /// The state is unencrypted or has another key, or the key is unavailable.
-    NotDecrypted,
+    /// The state is unencrypted or has another key.
+    LacksKey,
 }
 
 /// The parts of a state that an apply fills.
@@ -247,7 +247,7 @@ pub(super) fn of_state(
                 help = "if tofu is a wrapper, set KEYHOST_TOFU to the real program"
             ))),
             PulledState::Missing => Ok(Proof::Absent.because(lacks_key)),
-            PulledState::NotDecrypted => Ok(Proof::Unreadable.because(lacks_key)),
+            PulledState::LacksKey => Ok(Proof::Unreadable.because(lacks_key)),
         })
         .unwrap_or_else(|error| Proof::Unreadable.because(error.explain()))
 }
@@ -364,10 +364,10 @@ fn read_with_own_key(
         return Ok(PulledState::Missing);
     }
 
-    let reached_state =
-        read.process.succeeded || read.reached_agent() || read.has_unencrypted_state();
-    if reached_state {
-        return Ok(PulledState::NotDecrypted);
+    let is_read_without_key = read.process.succeeded || read.method.is_some();
+    if is_read_without_key || read.refusals.other_key || read.has_unencrypted_state() {
+        return Ok(PulledState::LacksKey);
     }
+    // The backend or the key may be unavailable, and the state may well have that key.
     Err(read.error("tofu failed to read the state").into())
 }
