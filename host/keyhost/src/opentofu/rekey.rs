@@ -300,8 +300,10 @@ impl Module<'_> {
             };
 
             let (error, may_retry) = match self.write(workspace, &intent, &snapshot, lock_timeout) {
-                // The state vanished after the last snapshot, and before this attempt could write.
-                Ok(Write::NoState) => return Ok(None),
+                // Someone else has deleted the state since the snapshot.
+                Ok(Write::NoState) if replaced.is_none() => return Ok(None),
+                // The backend may have lost the state through an earlier attempt's write.
+                Ok(Write::NoState) => (RekeyError::NotVerified.into(), true),
                 Ok(Write::Done) => {
                     let before = replaced.get_or_insert_with(|| Before::of(&snapshot));
                     match self.read_back(workspace, goal, lock_timeout) {
