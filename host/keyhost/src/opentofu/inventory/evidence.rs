@@ -84,7 +84,7 @@ impl Evidence<'_> {
         Ok((locations, gaps))
     }
 
-    /// Unused files are judged by adding them to the `first` declaration.
+    /// Unused backend files are judged by adding them to the `first` declaration.
     fn locations_of_declarations(
         &self,
         first: &Declaration,

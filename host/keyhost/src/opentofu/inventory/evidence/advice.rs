@@ -162,25 +162,25 @@ impl Evidence<'_> {
     }
 }
 
-/// The block that would declare an unused file, in the manner of the module's `first` declaration.
+/// The block that would declare an unused file, in the manner of an `existing` declaration.
 ///
 /// If that lists nothing, or only one entry of the same kind as `file`, the new block has only
 /// `file`. Otherwise the block may need other settings too, so keyhost points to the declaration as
 /// an example. It also does so for a backend file if the declaration names the backend's type.
 ///
-/// Unused variables files are found beside the `var_files` of `first`, so with that `kind`, `first`
-/// lists at least one.
+/// An unused variables file was found beside the `var_files` of `existing`, so with that `kind`,
+/// `existing` lists at least one.
 pub(super) fn block_for_file(
-    first: &Declaration,
+    existing: &Declaration,
     file: &str,
     kind: FileKind,
 ) -> ModuleBlockContent {
-    let settings = first.backend_config.len() + first.var_files.len();
+    let settings = existing.backend_config.len() + existing.var_files.len();
     if settings == 1 && kind == FileKind::Variables {
         ModuleBlockContent::VariablesFile(file.to_owned())
-    } else if settings <= 1 && first.var_files.is_empty() && first.backend.is_none() {
+    } else if settings <= 1 && existing.var_files.is_empty() && existing.backend.is_none() {
         ModuleBlockContent::BackendFile(file.to_owned())
     } else {
-        ModuleBlockContent::Like(first.place.clone())
+        ModuleBlockContent::Like(existing.place.clone())
     }
 }

@@ -5,11 +5,11 @@
 //! `env/prod.tfbackend` is not, keyhost has probably missed a state. Such a sign is a [`Gap`], and
 //! comes with a [`Suggestion`] of what to declare or exclude.
 //!
-//! To judge a file that no declaration uses, keyhost adds it to the module's first declaration and
-//! evaluates the backend again. The file is harmless if that leads to a declared location. Other
-//! declarations are not tried, and the directories of their `var_files` are not searched.
+//! To judge a file that no declaration uses, keyhost adds it to a declaration and evaluates the
+//! backend again. The file is harmless if that leads to a declared location. A backend file is added
+//! to the module's first declaration, and a variables file to one whose `var_files` are beside it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use keyhost_config::lookup::relative_to;
@@ -35,10 +35,11 @@ impl Evidence<'_> {
             .join(STATE_FILE);
 
         let mut files = BTreeSet::from([saved]);
-        if let Some(first) = self.declared.locations.first()
-            && self.has_backend_variables()
-        {
-            files.extend(self.beside_var_files(first));
+        let declarations = &self.declared.locations;
+        if !declarations.is_empty() && self.has_backend_variables() {
+            for declaration in declarations {
+                files.extend(self.beside_var_files(declaration));
+            }
         }
 
         files
@@ -56,57 +57,70 @@ impl Evidence<'_> {
 
     /// A file with only credentials or options leads to a declared location, and causes no gap.
     pub(super) fn unused_file_gaps(&self, first: &Declaration, locations: &[Location]) -> Vec<Gap> {
-        let variables = self.unused_variables_files(first);
-        let kinds = [
-            (self.backend_files, FileKind::Backend),
-            (self.shared_files, FileKind::Shared),
-            (&variables, FileKind::Variables),
-        ];
+        let gap_of = |declaration: &Declaration, file: &str, kind| {
+            if self.leads_to_declared(&with_file(declaration, file, kind), locations) {
+                return None;
+            }
+            let suggestion = self.suggest_location(block_for_file(declaration, file, kind));
+            Some(self.gap_of_file(file, kind, suggestion))
+        };
 
         let mut gaps = Vec::new();
-        for (files, kind) in kinds {
-            for file in files {
-                if !self.leads_to_declared(&with_file(first, file, kind), locations) {
-                    let suggestion = self.suggest_location(block_for_file(first, file, kind));
-                    gaps.push(self.gap_of_file(file, kind, suggestion));
-                }
-            }
+        for file in self.backend_files {
+            gaps.extend(gap_of(first, file, FileKind::Backend));
+        }
+        for file in self.shared_files {
+            gaps.extend(gap_of(first, file, FileKind::Shared));
+        }
+        for (file, declaration) in self.unused_variables_files() {
+            let name = relative_to(self.module.source, &file);
+            gaps.extend(gap_of(
+                declaration,
+                &name.to_string_lossy(),
+                FileKind::Variables,
+            ));
         }
         gaps
     }
 
-    /// The module's files beside the `var_files` of its `first` declaration that set a variable of
-    /// the backend. Those that a declaration uses, or `tofu` loads by itself, are left out.
-    fn unused_variables_files(&self, first: &Declaration) -> Vec<String> {
+    /// The module's files that are beside a declaration's `var_files`, and set a variable of its
+    /// backend. Each comes with the first such declaration. Those that a declaration uses, or `tofu`
+    /// loads by itself, are left out.
+    fn unused_variables_files(&self) -> BTreeMap<PathBuf, &Declaration> {
         let source = self.module.source;
-        let used: Vec<_> = self
-            .declared
-            .locations
+        let declarations = &self.declared.locations;
+        let used: BTreeSet<_> = declarations
             .iter()
             .flat_map(|declaration| &declaration.var_files)
             .map(|file| absolute(source, file))
             .collect();
-        let Ok((_, variables)) = self.module.backend(first) else {
-            return Vec::new();
-        };
-        if used.is_empty() || variables.is_empty() {
-            return Vec::new();
+
+        let mut unused = BTreeMap::new();
+        for declaration in declarations {
+            let mut files = self.beside_var_files(declaration);
+            files.retain(|file| {
+                let is_in_use = is_loaded_automatically(file, source) || used.contains(file);
+                !is_in_use && !self.declared.excludes(file)
+            });
+
+            if !files.is_empty()
+                && let Ok((_, variables)) = self.module.backend(declaration)
+                && !variables.is_empty()
+            {
+                for file in files {
+                    let mut names = self
+                        .module
+                        .context
+                        .variables_in(&file)
+                        .into_iter()
+                        .flatten();
+                    if names.any(|name| variables.contains(&name)) {
+                        unused.entry(file).or_insert(declaration);
+                    }
+                }
+            }
         }
-
-        let mut files = self.beside_var_files(first);
-        files.retain(|file| {
-            let is_in_use = is_loaded_automatically(file, source) || used.contains(file);
-            let mut names = self.module.context.variables_in(file).into_iter().flatten();
-            !is_in_use
-                && !self.declared.excludes(file)
-                && names.any(|name| variables.contains(&name))
-        });
-
-        files
-            .iter()
-            .map(|file| relative_to(source, file))
-            .map(|name| name.to_string_lossy().into_owned())
-            .collect()
+        unused
     }
 
     fn beside_var_files(&self, declaration: &Declaration) -> BTreeSet<PathBuf> {
