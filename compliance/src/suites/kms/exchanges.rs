@@ -15,7 +15,7 @@ use crate::check::{CheckResult, Finding, completed, not_applicable};
 use crate::context::Context;
 use crate::kms::{Exchange, Server};
 use crate::skip::Skip;
-use crate::subject::{Failure, Kms};
+use crate::subject::{Failure, Kms, Settings};
 
 pub(super) fn requests(context: &Context<'_>) -> CheckResult {
     let kms = kms(context)?;
@@ -174,19 +174,22 @@ fn watch<T>(kms: &dyn Kms, call: impl FnOnce(Server<'_>) -> T) -> (T, SentReques
 }
 
 /// An exchange has `$KEY` in place of the data key, which matches any encoding. So only the
-/// exchange's `encoding` setting can show a wrong one. Each such setting must be the encoding of
-/// the provide case, even in an exchange for another block.
+/// exchange's `encoding` setting can show a wrong one.
+///
+/// The encoding may depend on an attribute, as that of `http_kms` does, so each setting is compared
+/// with the cases that reach its exchange. Cases that differ only in their encoding reach the same
+/// exchanges, so one case that agrees is enough.
 pub(super) fn encoding(context: &Context<'_>) -> CheckResult {
     let kms = kms(context)?;
     let (_, settings) = context.provide_case()?;
     let description = description(kms, &settings)?;
     let actual = description["encoding"].as_str().unwrap_or_default();
 
-    let stated: BTreeSet<_> = kms
-        .replay()
-        .exchanges
+    let all = &kms.replay().exchanges;
+    let stated: Vec<_> = all
         .iter()
-        .filter_map(|exchange| Some(exchange.encoding?.name()))
+        .enumerate()
+        .filter_map(|(index, exchange)| Some((index, exchange.encoding?.name())))
         .collect();
 
     // That setting is required for `kms-provider-v2`, and optional for the first interface.
@@ -198,9 +201,70 @@ pub(super) fn encoding(context: &Context<'_>) -> CheckResult {
         return not_applicable("no exchange states an encoding");
     }
 
-    let wrong = stated.into_iter().filter(|stated| *stated != actual);
-    completed(
-        wrong.map(|stated| Finding::new("the provide case", stated, actual)),
-        actual,
-    )
+    let provide = EncodedCase::record(kms, &settings, None, actual);
+    let mut others = Vec::new();
+    for (settings, metadata) in context.valid_cases() {
+        // Another check reports a valid case without a description.
+        if let Some(description) = kms.description(&settings) {
+            let encoding = description["encoding"].as_str().unwrap_or_default();
+            others.push(EncodedCase::record(
+                kms,
+                &settings,
+                metadata.as_deref(),
+                encoding,
+            ));
+        }
+    }
+    let cases = || [&provide].into_iter().chain(&others);
+
+    // Another case that sends the same requests must not hide a wrong encoding of the provide case.
+    let is_provide_confirmed = stated
+        .iter()
+        .any(|(index, expected)| provide.reached.contains(index) && *expected == actual);
+
+    let mut findings = Vec::new();
+    for (index, expected) in context.until_timeout(stated) {
+        if provide.reached.contains(&index) && !is_provide_confirmed {
+            findings.push(Finding::new("the provide case", expected, actual));
+            continue;
+        }
+
+        // An exchange that no case reaches, which `kms/exchanges` reports, may be for any of them.
+        let mut candidates: Vec<_> = cases()
+            .filter(|case| case.reached.contains(&index))
+            .collect();
+        if candidates.is_empty() {
+            candidates.extend(cases());
+        }
+        if candidates.iter().all(|case| case.encoding != expected) {
+            let exchange = format!("exchange {}, to {}", index + 1, all[index].url);
+            findings.push(Finding::new(exchange, expected, &candidates[0].encoding));
+        }
+    }
+
+    completed(findings, actual)
+}
+
+/// The encoding that the component describes for a valid case, and the exchanges that it reaches.
+struct EncodedCase {
+    encoding: String,
+    reached: BTreeSet<usize>,
+}
+
+impl EncodedCase {
+    /// Only the requests matter here, so a call may fail.
+    fn record(kms: &dyn Kms, settings: &Settings, metadata: Option<&str>, encoding: &str) -> Self {
+        let (_, sent) = watch(kms, |server| round_trip(kms, settings, server));
+        let mut reached = BTreeSet::from_iter(sent.matched);
+
+        if let Some(metadata) = metadata {
+            let (_, sent) = watch(kms, |server| kms.unwrap(settings, metadata, server));
+            reached.extend(sent.matched);
+        }
+
+        Self {
+            encoding: encoding.to_owned(),
+            reached,
+        }
+    }
 }
