@@ -4,8 +4,8 @@
 //! processes are *clients*: they pass the call to the agent, which holds the configurations and
 //! keys for the whole command, so that the user unlocks each key only once.
 //!
-//! This file accepts the connections. Each carries one request and one response, and gets its own
-//! thread. [`request`] decides what the response is, and [`callback`] is the client's side.
+//! Each connection carries one request and one response, and gets its own thread. [`request`]
+//! decides what the response is, and [`callback`] is the client's side.
 
 pub(super) mod checks;
 pub(super) mod decrypt;
@@ -119,7 +119,6 @@ impl Drop for Server {
     }
 }
 
-/// Starts a thread for each connection, until the server is dropped.
 fn accept(listener: &UnixListener, agent: &Weak<Agent>, is_stopped: &AtomicBool) {
     for stream in listener.incoming() {
         if is_stopped.load(Ordering::SeqCst) {
@@ -137,7 +136,6 @@ fn accept(listener: &UnixListener, agent: &Weak<Agent>, is_stopped: &AtomicBool)
     }
 }
 
-/// Reads one request, and writes its response.
 fn serve(agent: &Agent, stream: &UnixStream) {
     // Clients of keyhost 0.2.0 understand an error only as plain text. A client whose request is
     // unreadable gets that form too.
@@ -155,7 +153,6 @@ fn serve(agent: &Agent, stream: &UnixStream) {
 
     // Writing fails if the client has exited. It then needs no response, so ignore the error.
     let _ = match result {
-        // `handle` has replaced the ciphertext in the payload with its plaintext.
         Ok((Response::Plaintext, payload)) => {
             protocol::write(stream, &Response::Plaintext, &payload)
         }

@@ -1,17 +1,14 @@
 //! Checks and answers a *call*: a request from a key provider or method of the generated
 //! `TF_ENCRYPTION`. Its [`Role`] says from which:
 //!
-//! - `Write` is the key provider that encrypts. `Copy`, `Read` and `Record` serve to decrypt.
+//! - `Write`, `Copy`, `Read` and `Record` are key providers, which [`provide`] answers.
 //! - `Decrypt` and `Encrypt` are the commands of an external method. `Encrypt` always fails.
-//! - `Probe`, `Export` and `Check` are key providers that exist only to get the command checked:
-//!   if the state stays unencrypted, if `tofu` gets its key itself, and if it needs none.
+//! - `Probe` and `Export` are key providers that exist only to get the command checked.
+//! - `Check` and `Relay` are answered earlier, by `request` and `callback`.
 //!
 //! [`serve_call`] finds the call's *unit*: the state that `tofu` works on, with its module and
-//! configuration. If the agent *declines* the call, the client uses [`call_directly`] instead.
-//!
-//! To refuse a call, return an error. `request::handle` records it in the agent's journal, unless
-//! the call is a write with read-only access. The journal's `refusals` are for those that a command
-//! such as `rekey` must tell apart.
+//! configuration. [`serve_run`] then checks and answers the call. If the agent *declines* it, the
+//! client uses [`call_directly`] instead. An error refuses the call.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -108,14 +105,14 @@ pub(super) fn serve_call(
 
     let session = agent.session(&unit.loaded);
     let run = Arc::new(Run::new(lookup, unit, session, caller));
-    // A command that only reads is better served by the newest files.
+    // Later calls of a `tofu` that writes go straight to `serve_run` with this run, so that it
+    // reads and writes with keys from the same files. One that only reads gets the newest files.
     if writes(&run.unit, &caller.command) {
         agent.running.keep(caller, &run);
     }
     serve_run(agent, &run, caller, call, stored, payload)
 }
 
-/// Responds to a call with the unit and keys of `run`, and records a failure in the journal.
 pub(super) fn serve_run(
     agent: &Agent,
     run: &Run,
@@ -132,6 +129,7 @@ pub(super) fn serve_run(
     };
     // A repeated request for the state's key gets the same response, even if files have changed.
     let response = run.respond_once(call, stored, |stored| {
+        // Refuses a state that was rekeyed after the run began, while `tofu` waited for its lock.
         check_waiting(agent, &run.unit, caller, call, stored.as_ref())?;
         respond_to_tofu(agent, &resolved, stored, payload)
     });
@@ -174,9 +172,8 @@ pub(super) fn unused_key() -> Result<Response> {
     })
 }
 
-/// Returns the changed file that keeps the agent from serving a configuration, if there is one,
-/// and warns about it. The warning is not repeated until the configuration has been served
-/// again.
+/// Returns the changed file, if any, that keeps the agent from serving `config`. Warns only once,
+/// until that configuration has been served again.
 pub(super) fn report_change(agent: &Agent, config: &Path) -> Option<PathBuf> {
     let file = identity(&agent.resolver.loader.changed_file(config)?);
     if lock(&agent.outdated).insert(identity(config)) {
@@ -189,9 +186,8 @@ pub(super) fn report_change(agent: &Agent, config: &Path) -> Option<PathBuf> {
     Some(file)
 }
 
-/// Adds the changed `file` to the causes of `error`, and replaces the error's help, which assumes
-/// that `TF_ENCRYPTION` is current. If the failure has another cause, it recurs after the restart
-/// and shows its own help then.
+/// Adds the changed `file` to the causes of `error`, and replaces its help, which assumes that
+/// `TF_ENCRYPTION` is current. Any other cause recurs after the restart, with its own help.
 pub(crate) fn explain_outdated(error: &Error, file: &Path) -> Error {
     let cause = format!("{} changed after `keyhost exec` started", shown(file));
     let message = error.explain().without_help().cause(&cause).help(RESTART);
@@ -201,8 +197,8 @@ pub(crate) fn explain_outdated(error: &Error, file: &Path) -> Error {
     }
 }
 
-/// Handles a call in the keyhost process that `tofu` started, if no server has handled it. This
-/// process knows nothing of earlier calls, so it cannot apply the safeguards of [`serve_run`].
+/// Handles a call in the keyhost process that `tofu` started, if no server has. This process knows
+/// nothing of earlier calls, so it neither repeats their responses nor runs [`check_waiting`].
 pub(super) fn call_directly(
     agent: &Agent,
     call: &Call,
@@ -254,7 +250,6 @@ fn respond_to_tofu(
             help = "apply that module first, or correct the data source's `workspace` and `config`"
         ))),
         Role::Decrypt => decrypt_payload(agent, resolved, payload),
-        // The other roles are those of key providers.
         _ => provide(agent, resolved, stored),
     }
 }
@@ -301,8 +296,8 @@ fn check_call(
     Ok(())
 }
 
-/// Whether the module's own `encryption` block encrypts the state. It does not if `TF_ENCRYPTION`
-/// has a `state` target, which replaces the block's.
+/// Whether the module's own `encryption` block encrypts the state. A `state` target in
+/// `TF_ENCRYPTION`, which is generated from the root configuration, replaces the block's.
 fn encrypts_own_state(agent: &Agent, unit: &Unit) -> bool {
     let outline = Outline::read(&unit.site.working, &Inputs::default());
     outline.state_provider.is_some() && !agent.root().config().has_target(&TargetName::State)

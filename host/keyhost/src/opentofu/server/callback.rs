@@ -71,8 +71,6 @@ impl Callback {
         print_response(&mut output, response, &payload)
     }
 
-    /// Reads a key provider's stored metadata, or a method's data.
-    ///
     /// The header is printed first, because `tofu` shows why a program failed only if it has seen
     /// the header.
     fn read_call(
@@ -97,10 +95,8 @@ impl Callback {
         Ok((stored, Payload::default()))
     }
 
-    /// Has the server handle the call, or else a new agent in this process.
-    ///
-    /// If the response is [`Response::Plaintext`], the ciphertext in `payload` has been replaced
-    /// with the plaintext. A server that does not handle the call leaves `payload` unchanged.
+    /// For [`Response::Plaintext`], this replaces the ciphertext in `payload` with the plaintext. A
+    /// server that does not handle the call leaves `payload` unchanged.
     fn forward(
         &self,
         stored: Option<StoredMetadata>,
@@ -125,8 +121,7 @@ impl Callback {
         let call_directly =
             || call_directly(&new_agent(&self.config)?, &self.call, stored, payload);
         match response {
-            // The agent declined because `file` changed after `keyhost exec` started. This process
-            // reads the current files, and names that change as a cause if it fails.
+            // `file` changed after `keyhost exec` started, which may be why this process fails too.
             Some(Response::Outdated(file)) => {
                 call_directly().map_err(|error| explain_outdated(&error, file.as_ref()))
             }
@@ -137,7 +132,6 @@ impl Callback {
     }
 }
 
-/// Prints a key provider's keys, or the plaintext in `payload` for [`Role::Decrypt`].
 fn print_response(output: &mut impl Write, response: Response, payload: &[u8]) -> Result<()> {
     match response {
         Response::KeyPair {
@@ -169,7 +163,6 @@ fn print(output: &mut impl Write, bytes: &[u8]) -> Result<()> {
         .map_err(|error| failure(format!("failed to respond to tofu: {error}")))
 }
 
-/// Reads the state or plan that `tofu` sends to an external method.
 fn read_payload(input: impl Read) -> Result<Payload> {
     #[derive(Deserialize)]
     struct Input<'a> {

@@ -1,16 +1,14 @@
 //! Checks that stop a `tofu` command at a key request, before it has changed anything.
 //!
 //! A later failure could keep `tofu` from saving the state of resources that it has already
-//! created. The checks are independent of each other, and a call from `tofu` meets them in this
-//! order:
+//! created. The checks are independent, and run in this order (4 and 5 only for the key that
+//! encrypts):
 //!
 //! 1. [`check_waiting`]: the state was rekeyed while `tofu` waited for its lock.
 //! 2. [`check_plaintext`]: `TF_ENCRYPTION` allows unencrypted data that this module does not.
 //! 3. [`check_dependency`]: an outsider could forge the outputs of a Terragrunt dependency.
 //! 4. [`check_backend`]: the backend gets the state unencrypted.
 //! 5. [`check_own_block`]: the module's own `encryption` block could no longer read the state.
-//!
-//! `call` runs the first three, and `provide` the other two, only for the key that encrypts.
 //!
 //! A [`Unit`] is one state, with its module and its `keyhost.hcl`. A *target* is a kind of data
 //! that is encrypted: the state, the plan or a remote state. A *team key* also authenticates,
@@ -56,6 +54,7 @@ pub(super) fn check_waiting(
     stored: Option<&StoredMetadata>,
 ) -> Result<()> {
     let stored = stored.filter(|stored| !stored.is_empty());
+    // A key provider gets metadata when `tofu` reads. The method `Decrypt` gets only ciphertext.
     let reads_state = call.target == TargetName::State
         && (stored.is_some() || matches!(call.role, Role::Decrypt));
     let command = &caller.command;
@@ -63,16 +62,14 @@ pub(super) fn check_waiting(
         return Ok(());
     }
 
-    // `is_stale` covers data files, such as a list of recipients, and `has_changed` the
-    // configuration and variables files.
+    // `is_stale` covers data files such as a list of recipients, and `has_changed` all others.
     let config = &unit.loaded.config;
     if !config.is_stale() && !config.context().has_changed() {
         return Ok(());
     }
 
-    // The change is harmless if the state still has the key that `tofu` writes with. For the key
-    // providers of that key (`Write` and its `Copy`), it is enough that the metadata confirms it.
-    // If the key then fails to decrypt the state, `tofu` calls a fallback, which is refused below.
+    // The change is harmless if the state's metadata confirms the key that `tofu` writes with. If
+    // that key then fails to decrypt the state, `tofu` calls a fallback, which is refused below.
     let session = agent.session(&unit.loaded);
     if matches!(call.role, Role::Write { .. } | Role::Copy)
         && let Some(stored) = stored
@@ -99,9 +96,8 @@ pub(super) fn check_waiting(
 /// Refuses a unit, or warns, if `TF_ENCRYPTION` allows unencrypted data that the unit's own
 /// configuration does not.
 ///
-/// The two can differ under a wrapper such as Terragrunt. All of its units share one
-/// `TF_ENCRYPTION`, which was generated from the *root* configuration, where `keyhost exec`
-/// started.
+/// Under a wrapper such as Terragrunt, all units share one `TF_ENCRYPTION`, which was generated
+/// from the *root* configuration, where `keyhost exec` started.
 pub(super) fn check_plaintext(
     agent: &Agent,
     unit: &Unit,
@@ -113,8 +109,7 @@ pub(super) fn check_plaintext(
     check_remote_states(agent, &session, unit, call)
 }
 
-/// The part of [`check_plaintext`] for the unit's state and plan. `allowed` is what `TF_ENCRYPTION`
-/// allows, and each `decision` is what the unit's own configuration wants.
+/// `allowed` is what `TF_ENCRYPTION` permits, and `decision` what the unit's configuration wants.
 fn check_own_data(
     agent: &Agent,
     session: &Session,
@@ -137,7 +132,6 @@ fn check_own_data(
             return Err(error("enforces encryption of").into());
         }
 
-        // Data that the unit encrypts must never be written unencrypted.
         let is_written = || match name {
             TargetName::State => allowed.writes_plaintext_states,
             _ => saves_unencrypted_plan(unit, caller, allowed),
@@ -191,15 +185,13 @@ fn unencrypted_error(agent: &Agent, unit: &Unit, rule: String) -> UnitError {
     }
 }
 
-/// The module's remote states that `TF_ENCRYPTION` would read unencrypted, by the names of their
-/// targets. The result can include [`REMOTE_DEFAULT`].
+/// The module's remote states, or [`REMOTE_DEFAULT`], that `TF_ENCRYPTION` would read unencrypted.
 fn unencrypted_sources(agent: &Agent, unit: &Unit, call: &Call) -> Vec<String> {
     let allowed = &call.plaintext;
     if allowed.is_migration {
         return Vec::new();
     }
 
-    // The data sources for which `TF_ENCRYPTION` has a target that accepts unencrypted states.
     let mut names: Vec<_> = allowed
         .sources
         .iter()
@@ -234,8 +226,7 @@ fn unencrypted_sources(agent: &Agent, unit: &Unit, call: &Call) -> Vec<String> {
     names
 }
 
-/// Whether `tofu` would save a plan unencrypted. If the arguments of `tofu` are unknown, this
-/// assumes that it saves a plan.
+/// A `tofu` whose arguments are unknown is assumed to save a plan.
 fn saves_unencrypted_plan(unit: &Unit, caller: &Caller, allowed: &AllowedPlaintext) -> bool {
     let is_encrypted_by_module = || {
         Outline::read(&unit.site.working, &Inputs::default())
@@ -247,16 +238,16 @@ fn saves_unencrypted_plan(unit: &Unit, caller: &Caller, allowed: &AllowedPlainte
     let may_save_plan = caller.command.has("out") || caller.command.words().is_empty();
     may_save_plan
         && match allowed.new_plans {
+            // `TF_ENCRYPTION` encrypts the plan, or the user is migrating away from keyhost.
             NewPlans::AsRequested => false,
             NewPlans::Unencrypted => true,
             NewPlans::Absent => !is_encrypted_by_module(),
         }
 }
 
-/// Refuses to read the state of an unidentified Terragrunt dependency if the configuration
-/// chosen for it has no team key, but another loaded configuration has one. The dependency
-/// might use that team key, so its state must not be read with a key that an outsider could
-/// forge.
+/// Refuses an unidentified Terragrunt dependency that got a configuration without a team key, if
+/// another loaded one has such a key. The dependency might use that one, so its state must not be
+/// read with a key that an outsider could forge.
 pub(super) fn check_dependency(agent: &Agent, unit: &Unit) -> Result<()> {
     let has_team = |loaded: &Arc<Loaded>| agent.session(loaded).has_team();
     if unit.site.origin == Origin::Dependency

@@ -48,8 +48,7 @@ use undecryptable::{Cause, Undecryptable};
 pub(crate) const RESTORE_STATE_BLOCK: &str =
     "restore the configuration's `state` block, with the method that encrypted the state";
 
-/// Decrypts the ciphertext of a module's local state, with the same keys that the agent would
-/// try for `tofu`.
+/// Decrypts a module's local state with the keys that the agent would try for `tofu`.
 pub(crate) fn decrypt_local(
     agent: &Agent,
     directory: &Path,
@@ -97,8 +96,7 @@ pub(super) fn decrypt(
         .journal
         .record(caller, |activity| activity.candidates(&call.target));
 
-    // The module's own keys come first, so that the other configurations are loaded only if
-    // those fail.
+    // The other configurations are loaded only if the module's own keys fail.
     let own = session.keys_for(&call.target);
     let methods: Vec<_> = own.iter().flat_map(Decision::own).collect();
     let mut causes = match try_methods(agent, session, &methods, call, &candidates, data) {
@@ -123,8 +121,7 @@ pub(super) fn decrypt(
                 report_success(agent, resolved, other, methods[position], false);
                 return Ok(plaintext);
             }
-            // The user asked for these keys with `--migrate-from parent`, so their errors are
-            // shown.
+            // The user asked for these keys with `--migrate-from parent`, so show their errors.
             Err(more) if call.keys == DecryptionKeys::WithParents => {
                 let parent = shown_text::path(other.path());
                 for mut cause in more {
@@ -205,8 +202,7 @@ fn decrypt_replaced_state(
     plaintext
 }
 
-/// Logs and records that a method of the configuration `source` has decrypted the data.
-/// `is_current` says whether that is the method with which the module encrypts.
+/// `is_current` says whether `named`, a method of `source`, is the module's first method.
 fn report_success(
     agent: &Agent,
     resolved: &ResolvedCall<'_>,
@@ -224,12 +220,8 @@ fn report_success(
         "{method} of {} decrypted the {target}",
         shown(source.path())
     );
-    source
-        .providers()
-        .blocks
-        .components
-        .log
-        .decision(&shown(unit.site.source()), &text);
+    let log = &source.providers().blocks.components.log;
+    log.decision(&shown(unit.site.source()), &text);
 
     let event = EventKind::Decrypted {
         method: named.address.clone(),
@@ -247,11 +239,11 @@ fn warn_about_relative(
     other: &Session,
 ) {
     let ResolvedCall { call, unit, .. } = resolved;
-    // `rekey --migrate-from parent` reports the change itself. `is_rekey` would miss the reads that
-    // precede its rewrite.
+    // `rekey --migrate-from parent` reports the change itself. `expected` is set for each `tofu`
+    // that keyhost runs, whereas `is_rekey` would miss the reads that precede the rewrite.
     let is_run_by_keyhost = call.expected.is_some();
     let is_moving = call.keys == DecryptionKeys::WithParents && is_run_by_keyhost;
-    // keyhost does not know which configuration such a Terragrunt dependency has.
+    // A Terragrunt dependency's configuration is unknown, so `other` may be its own.
     let is_unidentified = unit.site.origin == Origin::Dependency;
     if call.target != TargetName::State || is_unidentified || is_moving {
         return;
@@ -259,7 +251,7 @@ fn warn_about_relative(
 
     let subject = subject(unit, &call.target);
     let config = shown_text::path(session.path());
-    // `other` is another file, or else the module's own file with other inputs.
+    // `other` is another file, or the module's own: with other inputs, or as loaded earlier.
     let owner = if other.identity() != session.identity() {
         shown_text::path(other.path())
     } else if other.config().depends_on_workspace() {
@@ -278,10 +270,9 @@ fn warn_about_relative(
 
 /// Returns the first key that another configuration recovers from the `stored` metadata.
 ///
-/// This is for an agent that does not serve a socket. The last fallback, an external method,
-/// then runs in a separate process that receives the ciphertext but no metadata, so the key
-/// provider's process has to choose the key. It cannot test it: a passphrase always yields a key,
-/// even a wrong one, and later configurations are then not tried.
+/// `provide` uses this if no server handles the calls. Each then has its own process, and the last
+/// fallback's gets no metadata, so the key provider has to choose the key, untested. A passphrase
+/// always yields one, even if wrong, and later configurations are then not tried.
 pub(super) fn other_key(
     agent: &Agent,
     resolved: &ResolvedCall<'_>,
@@ -346,20 +337,17 @@ fn try_methods(
     Err(causes)
 }
 
+/// Anyone with a relative's key could forge the data, so a module with a team key or `enforced`
+/// normally admits none without `--migrate-from parent`. [`relatives_among`] has the exact rule.
 fn relatives(agent: &Agent, resolved: &ResolvedCall<'_>) -> Relatives {
-    let ResolvedCall {
-        call,
-        caller,
-        lookup,
-        unit,
-    } = resolved;
+    let ResolvedCall { call, unit, .. } = resolved;
     let migration = match call.keys {
         DecryptionKeys::WithParents => Migration::From(OtherMethod::Parent),
         DecryptionKeys::Usual | DecryptionKeys::Recovery => Migration::None,
     };
 
-    let others = agent.resolver.predecessors(lookup, unit);
-    let may_be_elsewhere = unit.may_use_other_location(caller);
+    let others = agent.resolver.predecessors(resolved.lookup, unit);
+    let may_be_elsewhere = unit.may_use_other_location(resolved.caller);
     relatives_among(
         agent,
         &others,

@@ -1,5 +1,4 @@
-//! Records in a saved plan which `var_files` selected the key, to detect a plan of another
-//! location.
+//! Records in a saved plan which `var_files` selected the key, to detect another location's plan.
 //!
 //! A *location* is one set of backend settings. A module can have several, such as `dev` and
 //! `prod`, each with its own `var_files` that select its key. `tofu` applies a saved plan to the
@@ -10,9 +9,7 @@
 //! So [`record`] adds the files' names to the plan's metadata, and [`mismatch`] compares them at
 //! the apply. The record is not authenticated, so it can only cause a refusal.
 //!
-//! `key_check::verdict` ignores a mismatch if decrypting the plan proves that the key is right. It
-//! proves nothing if all locations share the key for plans, if a recovery identity decrypts it, or
-//! if the provider is *opaque*: a program or service that may find the key from the ciphertext.
+//! `key_check::verdict` ignores a mismatch if the plan confirms the key (see `key_check::proof`).
 
 use std::path::Path;
 
@@ -34,7 +31,6 @@ use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::site::Site;
 
-/// The most characters of a record that a message quotes.
 const MAXIMUM_SHOWN_LENGTH: usize = 200;
 
 /// What selects the key of a backend location.
@@ -103,7 +99,6 @@ impl LocationRecord {
     }
 }
 
-/// Adds the record to the `metadata` of a plan's new key.
 pub(super) fn record(
     providers: &KeyProviders<'_>,
     lookup: &Lookup,
@@ -118,8 +113,6 @@ pub(super) fn record(
     }
 }
 
-/// Describes the mismatch if the caller applies a plan that was saved with other `var_files` than
-/// `site` has.
 pub(super) fn mismatch(
     providers: &KeyProviders<'_>,
     lookup: &Lookup,

@@ -10,7 +10,7 @@
 //! - `Read` belongs to a method that only decrypts, such as a fallback.
 //! - `Record` only shows the stored metadata to the agent. The *last fallback*, an external method
 //!   in [`super::decrypt`], needs it, because `tofu` gives a method nothing but the ciphertext.
-//! - `Probe`, `Export` and `Check` exist only so that their call gets checked.
+//! - `Probe`, `Export` and `Check` get no usable key. They let the agent check the command first.
 //!
 //! The agent normally *serves* all calls on its socket. Otherwise, each call creates an agent in
 //! its own process, which knows nothing of the other calls.
@@ -84,6 +84,7 @@ pub(super) fn provide(
 struct KeyRequest<'a> {
     agent: &'a Agent,
     resolved: &'a ResolvedCall<'a>,
+    /// The keys of the module's configuration, shared by all calls that use it.
     session: &'a Session,
     /// The metadata of the data that `tofu` is about to decrypt.
     stored: Option<&'a StoredMetadata>,
@@ -94,12 +95,7 @@ struct KeyRequest<'a> {
 impl KeyRequest<'_> {
     /// The checks of [`Role::Write`] that need no key.
     fn check_write(&self, aad: &[u8], written_keys: &[String]) -> Result<()> {
-        let Self {
-            agent,
-            session,
-            is_serving,
-            ..
-        } = *self;
+        let Self { agent, session, .. } = *self;
         let ResolvedCall { call, unit, .. } = self.resolved;
 
         let address = encrypting_provider(session, &call.target, Some(aad))?;
@@ -107,24 +103,17 @@ impl KeyRequest<'_> {
         agent.check_given_secrets(session, &address)?;
 
         // The module's own `encryption` block must still find its metadata after the write.
-        // `written_keys` has this provider's metadata key, and then those of its copies. It is
-        // empty if the command writes no state, or migrates it.
+        // `written_keys` has this provider's metadata key first, then those of its copies.
         if let Some((own, _)) = written_keys.split_at_checked(1) {
-            // If the agent is not serving on a socket, `Role::Copy` providers return no
-            // metadata, so the state gets only this provider's own entry.
-            let keys = if is_serving { written_keys } else { own };
+            // Without a server, `Role::Copy` stores no metadata.
+            let keys = if self.is_serving { written_keys } else { own };
             check_own_block(unit, &address, Some(keys))?;
         }
         Ok(())
     }
 
     fn respond(&self) -> Result<Response> {
-        let Self {
-            agent,
-            session,
-            is_serving,
-            ..
-        } = *self;
+        let Self { agent, session, .. } = *self;
         let call = self.resolved.call;
         // `tofu` requires an encryption key even from a provider that never encrypts. Nobody can
         // recover this one, so `encryption::writer` gives it to no method that could write.
@@ -137,12 +126,10 @@ impl KeyRequest<'_> {
             Role::Write {
                 decryption: Decryption::Never,
                 ..
-            } if !is_serving => Err(failure("the agent has stopped")),
+            } if !self.is_serving => Err(failure("the agent has stopped")),
             Role::Write { decryption, .. } => self.write(*decryption),
-            // The metadata can be copied only while the agent's server is running. Without it, each
-            // provider runs in its own process, which cannot know the metadata that the encrypting
-            // provider returned.
-            Role::Copy if is_serving => {
+            // Without a server, this process cannot know the metadata that `Write` returned.
+            Role::Copy if self.is_serving => {
                 let address = encrypting_provider(session, &call.target, None)?;
                 let metadata = agent.encryption_key(session, &address)?.metadata;
                 Ok(key_pair(&unused, None, metadata))
@@ -154,35 +141,28 @@ impl KeyRequest<'_> {
             }
             // Return a dummy decryption key, because `tofu` skips an external method that has none.
             Role::Record => Ok(key_pair(&unused, Some(&unused), StoredMetadata::new())),
-            // The call has no key to give: `Probe`, `Export` and `Check`, or a `Copy` or `Read`
-            // whose condition above does not hold.
+            // `Probe`, `Export`, `Check` and the remaining `Copy` and `Read` calls get no key.
             _ => Ok(key_pair(&unused, None, StoredMetadata::new())),
         }
     }
 
-    /// Responds to [`Role::Write`] with the key for new data and, if `tofu` is decrypting, the key
-    /// of the stored data.
+    /// Returns the key for new data and, if `tofu` is decrypting, the key of the stored data.
     fn write(&self, decryption: Decryption) -> Result<Response> {
-        let Self {
-            agent,
-            session,
-            stored,
-            ..
-        } = *self;
+        let Self { agent, session, .. } = *self;
         let ResolvedCall {
             call, caller, unit, ..
         } = self.resolved;
 
         // A shell under `exec` can run `tofu` many times, and each run starts with this request.
         // Forget earlier wrong passphrases, so that the new run can prompt again.
-        let is_start_of_run = stored.is_none() && call.target == TargetName::State;
+        let is_start_of_run = self.stored.is_none() && call.target == TargetName::State;
         if is_start_of_run && !call.is_rekey {
             allow_prompts(session);
         }
 
         let address = encrypting_provider(session, &call.target, None)?;
         let new = || agent.encryption_key(session, &address);
-        let (new, old) = match stored {
+        let (new, old) = match self.stored {
             Some(_) => side_by_side(new, || self.decryption_key(&address, decryption)),
             None => (new(), Ok(None)),
         };
@@ -193,31 +173,25 @@ impl KeyRequest<'_> {
 
         self.check_new_key(&address, &new.metadata)?;
         // `Decryption::Never` marks a rewrite, which is meant to change the readers.
-        if let Some(stored) = stored
+        if let Some(stored) = self.stored
             && call.target == TargetName::State
             && !matches!(decryption, Decryption::Never)
         {
             warn_about_readers(agent, unit, stored, &new.metadata);
         }
 
+        // A saved plan records the `var_files` that selected the key, for comparison at the apply.
         if call.target == TargetName::Plan && caller.command.has("out") {
             let lookup = self.resolved.lookup;
             plan_location::record(session.providers(), lookup, &unit.site, &mut new.metadata);
         }
 
-        agent.journal.emit(
-            caller,
-            &call.target,
-            EventKind::NewKey(new.metadata.clone()),
-        );
-        Ok(key_pair(
-            &new.keys.encryption_key,
-            old.as_ref(),
-            new.metadata,
-        ))
+        let event = EventKind::NewKey(new.metadata.clone());
+        agent.journal.emit(caller, &call.target, event);
+        let key = &new.keys.encryption_key;
+        Ok(key_pair(key, old.as_ref(), new.metadata))
     }
 
-    /// The checks of [`Role::Write`] that follow once the `new` key exists.
     fn check_new_key(&self, address: &Address, new: &StoredMetadata) -> Result<()> {
         let ResolvedCall {
             call, caller, unit, ..
@@ -225,12 +199,11 @@ impl KeyRequest<'_> {
         let session = self.session;
         let target = &call.target;
 
-        // A state may be about to move to this key from a fallback's, or from one that
-        // `--migrate-from` adds. If this is a team key that only another configuration has
-        // unlocked, the module could not read the result.
-        let may_change_key = session.keys_for(target)?.readers.len() > 1
-            || call.plaintext.is_migration
-            || call.keys == DecryptionKeys::WithParents;
+        // The state may move to this key from that of a fallback, a migration's method or a parent.
+        // If only another configuration has unlocked this team key, the module could not read it.
+        let has_fallback = session.keys_for(target)?.readers.len() > 1;
+        let tries_parents = call.keys == DecryptionKeys::WithParents;
+        let may_change_key = has_fallback || call.plaintext.is_migration || tries_parents;
         if *target == TargetName::State && may_change_key {
             require_own_access(session.providers(), address)?;
         }
@@ -270,13 +243,8 @@ impl KeyRequest<'_> {
     /// The key of the stored data. `None` makes `tofu` try its next fallback, and an error stops
     /// it.
     fn decryption_key(&self, address: &Address, decryption: Decryption) -> Result<Option<Secret>> {
-        let Self {
-            agent,
-            resolved,
-            session,
-            ..
-        } = *self;
-        let target = &resolved.call.target;
+        let Self { agent, session, .. } = *self;
+        let target = &self.resolved.call.target;
         let Some(stored) = self.stored else {
             return Ok(None);
         };
@@ -291,7 +259,7 @@ impl KeyRequest<'_> {
             // the other configurations have to be tried here, and an error cannot be kept for it.
             Decryption::Optional => agent
                 .stored_key(session, target, address, stored)
-                .or_else(|error| other_key(agent, resolved, stored).ok_or(error))
+                .or_else(|error| other_key(agent, self.resolved, stored).ok_or(error))
                 .map(|found| Some(found.key)),
             Decryption::Required => agent
                 .stored_key(session, target, address, stored)
@@ -323,9 +291,8 @@ pub(super) fn record_metadata(
     let stored = stored.filter(|stored| !(stored.is_empty() && matches!(call.role, Role::Copy)));
     agent.journal.record(caller, |activity| {
         if let Some(stored) = stored {
-            agent
-                .journal
-                .emit(caller, &call.target, EventKind::Stored(stored.clone()));
+            let event = EventKind::Stored(stored.clone());
+            agent.journal.emit(caller, &call.target, event);
 
             let entry = (call.target.clone(), stored.clone());
             activity.stored.retain(|other| *other != entry);

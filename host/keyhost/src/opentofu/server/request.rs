@@ -34,10 +34,7 @@ use crate::opentofu::state_resolution::caller::Caller;
 use crate::opentofu::state_resolution::loader::Loaded;
 use crate::opentofu::state_resolution::resolver::Unit;
 
-/// Responds to a request, and keeps the errors of `tofu`'s calls for the end of the command.
-///
-/// If the response is [`Response::Plaintext`], the ciphertext in `payload` has been replaced with
-/// the plaintext.
+/// For [`Response::Plaintext`], this replaces the ciphertext in `payload` with the plaintext.
 pub(super) fn handle(
     agent: &Agent,
     request: AgentRequest,
@@ -113,7 +110,6 @@ fn respond(agent: &Agent, request: AgentRequest, payload: &mut Payload) -> Resul
     perform(agent, loaded, request, payload)
 }
 
-/// Performs a request for a configuration that the agent serves.
 fn perform(
     agent: &Agent,
     loaded: Arc<Loaded>,
@@ -178,13 +174,8 @@ fn shared_key(
             site,
             loaded,
         };
-        check_inputs(
-            agent,
-            &unit,
-            caller,
-            slice::from_ref(address),
-            KeySource::Keyhost,
-        )?;
+        let addresses = slice::from_ref(address);
+        check_inputs(agent, &unit, caller, addresses, KeySource::Keyhost)?;
     }
 
     let mut output = agent.encryption_key(session, address)?;
@@ -194,10 +185,8 @@ fn shared_key(
         let site = agent.resolver.site(lookup, caller)?;
         plan_location::record(session.providers(), lookup, &site, &mut output.metadata);
     }
-    Ok(Response::Key(
-        HexKey::new(&output.keys.encryption_key),
-        output.metadata,
-    ))
+    let key = HexKey::new(&output.keys.encryption_key);
+    Ok(Response::Key(key, output.metadata))
 }
 
 /// A new key for a single file.
@@ -212,10 +201,8 @@ fn new_key(agent: &Agent, session: &Session, address: &Address) -> Result<Respon
         return Ok(Response::Declined);
     }
 
-    Ok(Response::Key(
-        HexKey::new(&output.keys.encryption_key),
-        output.metadata,
-    ))
+    let key = HexKey::new(&output.keys.encryption_key);
+    Ok(Response::Key(key, output.metadata))
 }
 
 fn credentials(

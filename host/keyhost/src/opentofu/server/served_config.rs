@@ -23,26 +23,20 @@ use crate::opentofu::state_resolution::command_check::check_command;
 use crate::opentofu::state_resolution::loader::Loaded;
 use crate::opentofu::state_resolution::site::StateVariables;
 
-/// Returns the configuration that a request names, or `None` if the caller has to load it
-/// itself. A configuration that fails to load also gives `None`, so that the caller reports the
-/// error.
+/// Returns the configuration that a request names, or `None` to decline. One that fails to load is
+/// declined, so that the caller reports the error. `Err` refuses the caller's command.
 pub(super) fn served_config(agent: &Agent, request: &AgentRequest) -> Result<Option<Arc<Loaded>>> {
-    let AgentRequest {
-        config,
-        caller,
-        operation,
-        ..
-    } = request;
+    let AgentRequest { config, caller, .. } = request;
     let resolver = &agent.resolver;
 
     let is_root = *config == agent.root().identity();
     // A call of the generated `TF_ENCRYPTION` names the root configuration for every module.
     // `call::serve_call` finds the module's own, and may still decline.
-    if is_root && matches!(operation, Operation::Tofu(..)) {
+    if is_root && matches!(request.operation, Operation::Tofu(..)) {
         return Ok(Some(Arc::clone(&resolver.loader.root)));
     }
 
-    let is_helper = matches!(operation, Operation::Credentials { .. });
+    let is_helper = matches!(request.operation, Operation::Credentials { .. });
     // A credentials helper may name any file, and other clients only one of this repository.
     let may_load = is_root || (config.is_file() && (is_helper || is_in_repository(agent, config)));
     if !may_load {
@@ -59,13 +53,10 @@ pub(super) fn served_config(agent: &Agent, request: &AgentRequest) -> Result<Opt
         None
     };
 
+    let loader = &resolver.loader;
     let loaded = match &site {
-        Some(site) => resolver
-            .loader
-            .load(config, site.workspace(caller), &site.variables),
-        None => resolver
-            .loader
-            .load(config, caller.workspace(), &StateVariables::default()),
+        Some(site) => loader.load(config, site.workspace(caller), &site.variables),
+        None => loader.load(config, caller.workspace(), &StateVariables::default()),
     };
     let Ok(loaded) = loaded else {
         return Ok(None);
@@ -124,6 +115,7 @@ fn selects_other_keys(agent: &Agent, loaded: &Arc<Loaded>, caller: &Caller) -> b
 
     let session = agent.session(loaded);
     let comparison = agent.comparison(session.providers(), environment);
+    // A provider that is only a team key's member may be another user's, with that user's inputs.
     let used: Vec<_> = loaded
         .config
         .addresses(PluginKind::KeyProvider)
@@ -143,8 +135,7 @@ fn selects_other_keys(agent: &Agent, loaded: &Arc<Loaded>, caller: &Caller) -> b
 }
 
 /// Whether a configuration needs a variable that the agent has and its clients did not inherit.
-/// For a credentials helper, a variable counts even if the client could read it from the
-/// variable's `command` or `file`.
+/// Only for a credentials helper does one count that has its own `command` or `file`.
 fn needs_agent_inputs(agent: &Agent, loaded: &Loaded, is_helper: bool) -> bool {
     let config = &loaded.config;
     let names = enclosing(agent).variables;

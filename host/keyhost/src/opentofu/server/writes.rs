@@ -15,7 +15,6 @@ use crate::opentofu::state_resolution::caller::Caller;
 use crate::opentofu::state_resolution::command_line::CommandLine;
 use crate::opentofu::state_resolution::resolver::Unit;
 
-/// Whether the command puts data into a state or plan.
 pub(super) fn writes(unit: &Unit, command: &CommandLine) -> bool {
     // OpenTofu's versions can parse one command line differently, and all readings must agree.
     let is_dry_run = command
@@ -71,7 +70,6 @@ pub(super) fn creates_missing_state(unit: &Unit, command: &CommandLine, backend:
     opens_state && creates_on_opening(backend, &unit.workspace)
 }
 
-/// Most backends write an empty state when they open a missing one.
 fn creates_on_opening(backend: &Backend, workspace: &str) -> bool {
     match backend.kind.as_str() {
         "http" | "local" => false,
@@ -105,11 +103,8 @@ fn state_file_backend(unit: &Unit, command: &CommandLine) -> Option<Backend> {
     let is_default = unit.workspace == keyhost_config::workspace::DEFAULT;
     let name = if is_default { "path" } else { "workspace_dir" };
     let settings = [(name.to_owned(), file.into())];
-    Some(Backend::new(
-        "local",
-        settings.into_iter().collect(),
-        &site.working,
-    ))
+    let settings = settings.into_iter().collect();
+    Some(Backend::new("local", settings, &site.working))
 }
 
 #[cfg(test)]

@@ -10,8 +10,7 @@
 //! rule knows better.
 //!
 //! A team key's secret has *generations*. A state's metadata names the one that encrypted it, and a
-//! key file (`*.team`) lists those that it has, so a generation shows which team a state belongs
-//! to.
+//! key file (`*.team`) lists its own, so a generation shows which team a state belongs to.
 
 use std::path::{Path, PathBuf};
 
@@ -71,9 +70,8 @@ impl Undecryptable<'_> {
                 activity.refusals.other_key = self.has_other_key();
             }
         });
-        agent
-            .journal
-            .emit(caller, &call.target, EventKind::Failed(message.to_string()));
+        let event = EventKind::Failed(message.to_string());
+        agent.journal.emit(caller, &call.target, event);
         failure(message)
     }
 
@@ -177,7 +175,6 @@ impl Undecryptable<'_> {
         }
     }
 
-    /// For a `terraform_remote_state` whose `remote_state_data_source` block applied.
     fn for_named_source(&self, message: Message) -> Message {
         // The block's one method found no metadata under its own name. Its error lists the names
         // that the data has, and the advice refers to both.
@@ -245,12 +242,8 @@ impl Undecryptable<'_> {
         let module_method = self
             .module_method()
             .filter(|_| self.lacks_own_metadata())
-            .map(|method| {
-                message!(
-                    "the module's own `encryption` block uses {}",
-                    sanitize(&method)
-                )
-            });
+            .map(|method| sanitize(&method))
+            .map(|method| message!("the module's own `encryption` block uses {}", method));
         let message = message.causes(&module_method);
 
         if self.resolved.call.plaintext.is_migration {
@@ -292,7 +285,6 @@ impl Undecryptable<'_> {
         ))
     }
 
-    /// For a state whose causes may have no advice of their own.
     fn for_wrong_key(&self, message: Message) -> Message {
         if !message.advice().is_empty() {
             return message;
@@ -348,8 +340,7 @@ impl Undecryptable<'_> {
     }
 
     /// The advice if the state has a team key and the configuration has none, as when the result of
-    /// `keyhost team convert` was never committed. It needs the copy that keyhost kept of the key
-    /// file.
+    /// `keyhost team convert` was never committed. It needs keyhost's kept copy of the key file.
     fn lost_conversion(&self) -> Option<String> {
         let generation = self.candidates.iter().find_map(GenerationRef::of)?;
         if self.session.has_team() {
@@ -363,7 +354,6 @@ impl Undecryptable<'_> {
         ))
     }
 
-    /// Whether `--migrate-from parent` would try another key.
     fn could_try_parent(&self) -> bool {
         self.excludes_parent && self.resolved.call.keys == DecryptionKeys::Usual
     }
@@ -398,15 +388,12 @@ impl Undecryptable<'_> {
             .find(|path| KeyFile::read(path).is_ok_and(|file| file.contents.has(generation)))
     }
 
-    /// Names a key file elsewhere in the repository that lists the state's generation. Neither is
-    /// authenticated, so this serves only as advice.
+    /// Names another key file that lists the state's generation.
     fn other_team(&self) -> Option<Message> {
         // Each entry is examined alone, because the advice needs the name under which it is stored.
         let (alias, generation) = self.candidates.iter().flatten().find_map(|(key, text)| {
-            Some((
-                key,
-                GenerationRef::of(&[(key.clone(), text.clone())].into())?,
-            ))
+            let entry = [(key.clone(), text.clone())].into();
+            Some((key, GenerationRef::of(&entry)?))
         })?;
 
         let module = self.resolved.unit.site.source();

@@ -1,12 +1,11 @@
-//! Collects the *doubts* about a key: the reasons why it may not be the one that a state should
-//! get.
+//! Collects the *doubts* about a key: the reasons why it may be the wrong one for a state.
 //!
 //! keyhost and `tofu` get their variables and environment separately. If `var.env` selects the key,
 //! `tofu apply -var env=prod` works on production while keyhost may still have the default, `dev`.
 //!
-//! This is the first step of the [key check](super), and it only collects: [`Doubts::new`] starts a
-//! list, and the caller uses the `add_…` methods that suit its command. The list is sorted by kind,
-//! so their order matters only for the order of one kind's messages. Nothing removes a doubt.
+//! This first step of the [key check](super) only collects. [`Doubts::new`] starts a list, and the
+//! caller uses the `add_…` methods that suit its command. A doubt is added even if it may prove
+//! harmless: [`super::verdict`] decides by its kind whether to allow, warn or refuse.
 //!
 //! - An *opaque* block is an `external` program or a component with network access. Its service may
 //!   find the *master key*, which wraps the data key, from the ciphertext. Such a block can decrypt
@@ -38,12 +37,10 @@ use crate::paths::module_name;
 /// The kinds of doubt, in the order in which they are reported.
 ///
 /// Most cause a warning, which `strict` turns into a refusal, unless the state already has the key.
-/// Each has its exact rule in [`super::verdict`]. Give a new doubt a new kind, and the compiler
-/// asks for its rule there.
+/// Give a new doubt a new kind, and the compiler asks for its rule in [`super::verdict`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum DoubtKind {
-    /// The saved plan records other `var_files` than the initialized location has. The caller adds
-    /// this one, from `plan_location::mismatch`.
+    /// The saved plan records other `var_files` than the initialized location has.
     OtherLocation,
     /// `tofu` has another value for a variable or setting that selects the key, or another account.
     Difference,
@@ -134,13 +131,11 @@ impl Doubts {
         self.is_strict
     }
 
-    /// The first line of a message about the inputs.
     pub(super) fn summary(&self) -> Message {
         let module = module_name(&self.module);
         message!("keyhost and tofu may select different keys").at(&format!(" in {module}"))
     }
 
-    /// Compares the inputs of the providers at `addresses` with those of `tofu`.
     pub(super) fn add_inputs(
         &mut self,
         comparison: &Comparison<'_>,
@@ -184,13 +179,14 @@ impl Doubts {
         }
 
         self.add_cause(DoubtKind::PossibleOverride, contradicted_given_value);
-        // If the command stores data, these report that keyhost has a default or a given value.
+        // The next two are `None` unless the command stores data.
         self.add_cause(DoubtKind::UncheckedDefault, variable.unchecked_default());
         self.add_cause(DoubtKind::UncheckedValue, variable.unchecked_value());
     }
 
-    /// Call this if the state moves to OpenTofu's own key providers, so that `tofu` encrypts with
-    /// copies of keyhost's blocks. `is_own_copy` says whether those were evaluated for this state.
+    /// Call this for `--migrate-to opentofu`, where `tofu` encrypts with copies of the blocks of
+    /// the module and workspace in which `exec` started. `is_own_copy` says whether that is this
+    /// state.
     pub(super) fn add_export(
         &mut self,
         comparison: &Comparison<'_>,
@@ -207,7 +203,6 @@ impl Doubts {
     }
 
     /// Call this if `tofu` writes a local state with `-lock=false`, and no agent keeps its key.
-    /// Each request then reads the configuration again, and may get another key.
     pub(super) fn add_unkept_key(&mut self) {
         let warning = message!(
             "tofu may not save the state if you switch branches or change the key while it runs",
@@ -236,7 +231,6 @@ impl Doubts {
         self.add_warning(kind, Some(outdated.warning));
     }
 
-    /// The warning for a suspect value that may select the master key of the opaque `block`.
     fn opaque_warning(&self, cause: &Message, block: &Address) -> Message {
         self.summary().cause(cause).cause(&format!(
             "the state cannot confirm the key, because {block} may decrypt it with any value"
@@ -275,7 +269,7 @@ impl Doubts {
         }
     }
 
-    /// Each cause must have advice, because the warning appends a clause to its first advice.
+    /// Each cause must have advice: the warning extends the first, and drops the rest.
     fn add_differences(&mut self, causes: impl IntoIterator<Item = Message>) {
         for cause in causes {
             let help = cause.advice().first().cloned().unwrap_or_default();
@@ -287,7 +281,6 @@ impl Doubts {
         }
     }
 
-    /// Adds a doubt that is reported under the common [summary](Self::summary).
     fn add_cause(&mut self, kind: DoubtKind, cause: Option<Message>) {
         if let Some(cause) = cause {
             let warning = self.summary().cause(&cause);
@@ -349,8 +342,7 @@ fn planned_value(
     ))
 }
 
-/// Describes the difference if the configuration uses `path.cwd`, and `tofu` runs in another
-/// directory. As with a given value, keyhost uses its own.
+/// `path.cwd` differs if `tofu` runs in another directory. As with a given value, keyhost's wins.
 fn other_cwd(providers: &KeyProviders<'_>, module: &Path) -> Option<Message> {
     providers.config.has_other_cwd(module).then(|| {
         message!(

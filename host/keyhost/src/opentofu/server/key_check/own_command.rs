@@ -10,7 +10,8 @@
 //! - `add_outdated`: the Git checkout lacks a change of the team key, such as a member's removal.
 //!
 //! A [`Case`] weighs the doubts against the [`Proof`], which is what the existing state shows about
-//! the key, and returns warnings or a refusal.
+//! the key. Most doubts cause a warning, or a refusal under `strict`. Several are excused if the
+//! state *fits* the key: it decrypts, and would keep its readers.
 //!
 //! An *opaque* block is a program or service that may decrypt a state whichever key the block
 //! names. No state can show that its variables are right.
@@ -68,7 +69,7 @@ pub(crate) fn check_rekey(
     if run == RekeyMode::Preview {
         doubts.add_inputs(&comparison, tofu, &addresses);
     }
-    // These doubts are about the new key, so they apply only if the state gets the configured one.
+    // Values can select a wrong new key only if the state gets the configured one.
     if proof.is_some() {
         let variables = selecting_variables(module, providers, workspace);
         doubts.add_rewrite(&comparison, tofu, &addresses, &variables);
@@ -122,17 +123,14 @@ pub(crate) fn review_inputs<'a>(
         .find(|name| changes_key || is_opaque(name)))
 }
 
-/// The environment of the `tofu` that keyhost runs for a module, with the name of that program.
 fn tofu_environment(module: &Module<'_>) -> Environment {
     let launch = &module.launch;
     let tofu = [(program::VARIABLE.into(), launch.program.clone())];
     tofu.into_iter().chain(launch.environment.iter()).collect()
 }
 
-/// The non-secret variables that select the key, and whose values were not chosen for this state.
-///
-/// A value counts as chosen only if it is from the `var_files` that were declared for the state's
-/// backend and workspace.
+/// The non-secret variables that select the key, except those from the `var_files` that were
+/// declared for this state's backend and workspace.
 fn selecting_variables<'a>(
     module: &Module<'_>,
     providers: &KeyProviders<'a>,
@@ -168,9 +166,8 @@ impl KeyProviders<'_> {
         self.check_file(doubts, rotation)
     }
 
-    /// Checks one of the files that `keyhost state` rewrites. `is_named` says whether the user has
-    /// named the configuration, as with `--config`, which then applies to every file. Only the
-    /// variables of opaque blocks are then compared with `tofu`'s.
+    /// Checks one of the files that `keyhost state` rewrites. If the user has named the
+    /// configuration (`is_named`), as with `--config`, `add_inputs` does not apply.
     #[doc(hidden)]
     pub fn check_state_file(
         &self,
@@ -231,7 +228,7 @@ impl KeyProviders<'_> {
                 let (new, _) = unwrap(new.clone());
                 Proof::for_write(self, &access_changes(&old, &new)).into()
             }
-            // The file exists, and this key did not decrypt it.
+            // The file exists, so it is not `Absent`, but this key did not decrypt it.
             None => Proof::Unreadable.into(),
         };
 

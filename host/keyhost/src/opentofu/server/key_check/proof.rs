@@ -1,5 +1,4 @@
-//! Finds out what an existing state or saved plan shows about the key that keyhost would write
-//! with.
+//! Finds out what an existing state or saved plan shows about the key that keyhost would use.
 //!
 //! This is the second step of the [key check](super). The first has found a reason to doubt the
 //! key, such as a variable that differs from `tofu`'s. If the state already has this key, writing
@@ -47,7 +46,6 @@ use crate::opentofu::state_resolution::program;
 use crate::opentofu::state_resolution::resolver::Unit;
 use crate::opentofu::state_resolution::site::Location;
 
-/// What existing data shows about the key that a command would write it with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Proof {
     /// There is no such data, or it is a plan that says nothing about this key.
@@ -60,8 +58,7 @@ pub(crate) enum Proof {
     OtherReaders,
     /// The data decrypts, but perhaps only through the recovery identity.
     Recovered,
-    /// The data decrypts, but might do so with another environment's values too, as it does with an
-    /// opaque block.
+    /// The data decrypts, but might with another environment's values too, as with an opaque block.
     MerelyDecrypts,
     /// The data has this key, and a write would keep its readers and context.
     Confirms,
@@ -79,7 +76,6 @@ impl Proof {
     ];
 
     /// The proof for data that the configured key has decrypted, if the command does not write it.
-    /// It depends on whether the state's block is opaque.
     pub(crate) fn for_read(providers: &KeyProviders<'_>) -> Self {
         let address = writer(providers, &TargetName::State);
         let opaque_blocks = providers.blocks.opaque_behind(address.as_slice());
@@ -103,14 +99,7 @@ impl Proof {
 
     /// Whether the configured block decrypts the data, and keyhost can see no change of readers.
     pub(super) fn fits_key(self) -> bool {
-        match self {
-            Self::MerelyDecrypts | Self::Confirms => true,
-            Self::Absent
-            | Self::Empty
-            | Self::Unreadable
-            | Self::OtherReaders
-            | Self::Recovered => false,
-        }
+        matches!(self, Self::MerelyDecrypts | Self::Confirms)
     }
 
     /// Whether `tofu` could read the data, and then write it for other readers.
@@ -138,7 +127,6 @@ impl From<Proof> for Evidence {
     }
 }
 
-/// The result of reading a state with the method that encrypts.
 enum PulledState {
     Decrypted(StateContents, StoredMetadata),
     /// The key decrypted the state, but `tofu`'s output could not be parsed.

@@ -10,8 +10,7 @@
 //! `encryption` block reaches [`check_inputs`] through the agent or, if there is none, through
 //! [`KeyProviders::check_inputs_for_tofu`].
 //!
-//! A [`Unit`] is one state, with its module and configuration. Its *location* is its backend
-//! settings.
+//! A [`Unit`] is one state, with its module and configuration. Its *location* is its backend.
 
 use std::slice;
 
@@ -49,7 +48,7 @@ pub(crate) enum KeySource<'a> {
     Export(&'a Variant),
 }
 
-/// Checks a call that `tofu` makes when it starts, before it has changed anything.
+/// Checks the request for a new key that `tofu` makes when it starts, before it changes anything.
 pub(crate) fn check_first_call(
     agent: &Agent,
     unit: &Unit,
@@ -107,7 +106,6 @@ pub(crate) fn check_inputs(
     Ok(())
 }
 
-/// The check of one reading of the caller's command line.
 struct CommandCheck<'a> {
     agent: &'a Agent,
     unit: &'a Unit,
@@ -123,7 +121,7 @@ impl CommandCheck<'_> {
     fn run(&self) -> Result<()> {
         let Self { agent, unit, .. } = *self;
         let line = &self.caller.command;
-        // keyhost's own `state push` only saves or restores a spare copy. The rewrite is checked.
+        // `rekey` pushes only to save or restore a spare copy. Its re-encrypting `tofu` is checked.
         if self.is_run_by_keyhost && line.words().starts_with(&["state", "push"]) {
             return Ok(());
         }
@@ -147,6 +145,7 @@ impl CommandCheck<'_> {
         let line = &self.caller.command;
         let command = Command {
             action: action(unit, line),
+            // Such a command, like `taint`, changes the state without evaluating the module.
             only_edits: line.ignores_module_variables(),
             creates_workspace: line.creates_workspace(),
             creates_missing_state: !self.is_run_by_keyhost
@@ -210,9 +209,8 @@ impl CommandCheck<'_> {
             if action != Action::Opens {
                 doubts.add_branch(providers, self.addresses);
             }
-            // With `-lock=false`, `tofu` decrypts a local state again before it saves it. Unless
-            // the agent tracks this `tofu`, that request reads the files anew, and may get another
-            // key.
+            // With `-lock=false`, `tofu` decrypts a local state again before it saves it, and may
+            // get another key unless the agent has kept the configuration of its first call.
             let reads_again = backend.is_local() && self.caller.command.writes_without_lock();
             if reads_again && agent.running.of(self.caller).is_none() {
                 doubts.add_unkept_key();
@@ -236,7 +234,6 @@ fn action(unit: &Unit, command: &CommandLine) -> Action {
     }
 }
 
-/// Logs which inputs selected the key, for `--log debug`.
 fn log_selection(agent: &Agent, unit: &Unit, providers: &KeyProviders<'_>, addresses: &[Address]) {
     let log = &providers.blocks.components.log;
     if !log.shows_decisions() {
@@ -260,10 +257,8 @@ fn log_selection(agent: &Agent, unit: &Unit, providers: &KeyProviders<'_>, addre
         }
     }
     for address in addresses {
-        note(format!(
-            "the key is from {}",
-            selection::describe(providers, address)
-        ));
+        let provider = selection::describe(providers, address);
+        note(format!("the key is from {provider}"));
     }
 }
 
@@ -282,8 +277,7 @@ impl KeyProviders<'_> {
     /// Applies the agent's check of `TF_ENCRYPTION` to the `tofu` that started this process.
     ///
     /// # Errors
-    /// If that `tofu` writes, and the variable replaces a team key or a `strict` configuration's
-    /// key.
+    /// If it writes, and the variable replaces a team key or a `strict` configuration's key.
     #[doc(hidden)]
     pub fn check_override_for_tofu(&self) -> Result<()> {
         let Err(error) = overridden::check(self) else {
@@ -325,8 +319,7 @@ impl KeyProviders<'_> {
             return Ok(());
         }
 
-        // Only an agent knows the backend location and a Terragrunt unit's source, so it collects
-        // the doubts again.
+        // Only an agent can find the location and a Terragrunt unit's source.
         let agent = Agent::new(options()?.context(self.config.context().clone()))?;
         let unit = agent.resolve(&caller);
         if !is_clear {
@@ -354,8 +347,7 @@ impl KeyProviders<'_> {
 
         let mut doubts = Doubts::new(self, tofu.module);
         doubts.add_inputs(&comparison, tofu, addresses);
-        // Whether the command writes, or creates an empty state, can depend on its backend. So
-        // assume that it does.
+        // The backend can decide whether the command writes or creates a state, so assume both.
         let action = if caller.command.only_prints_state() {
             Action::Opens
         } else {

@@ -3,11 +3,11 @@
 //! This is the last step of the [key check](super). A *doubt* is a reason why keyhost's key may be
 //! the wrong one. A [`Proof`] is what the existing state or the saved plan shows about that key:
 //!
-//! - The data *fits* the key if the key decrypts it, and keyhost sees no change in who can read it.
-//! - It *confirms* the key if it fits, and would not have with another key. An *opaque* block, such
-//!   as an `external` program, may decrypt the data whichever key it names, so its data only fits.
-//! - A write *may change the readers* if the data decrypts, but has other readers or was decrypted
-//!   with a recovery identity at hand. `tofu` can read it, so it would go on to re-encrypt it.
+//! - `Confirms`: the key decrypts the data, another would not, and a write keeps its readers.
+//! - `MerelyDecrypts`: the same, but another key might do too, as with an *opaque* block such as an
+//!   `external` program. In both of these cases, the data *fits* the key.
+//! - `OtherReaders`, `Recovered` (by a recovery identity): a write *may change the readers*.
+//! - `Absent`, `Empty`, `Unreadable`: the data does not vouch for the key.
 //!
 //! The usual verdict is a warning, which the `strict` setting turns into a refusal if the command
 //! writes. Data that fits settles most doubts about a value that keyhost cannot see. It does not
@@ -83,7 +83,6 @@ enum Ground {
     Strict,
 }
 
-/// What one kind of doubt means for a command, given what its `state` and saved `plan` show.
 #[deny(clippy::wildcard_enum_match_arm)]
 fn verdict(
     kind: DoubtKind,
@@ -134,8 +133,9 @@ fn verdict(
         // if that value is wrong.
         DoubtKind::BorrowedValue => facts.warn_or_refuse(),
 
-        // A variable may select the master key of an opaque block, which keyhost would not notice.
-        // A rewrite always gets `SelectingVariable` too, and that reports a visible change of key.
+        // A variable may select an opaque block's master key unnoticed. Its value is *suspect* if
+        // it is a default, a leftover or not `tofu`'s. For a visible change of key, a rewrite has
+        // `SelectingVariable` too.
         DoubtKind::SuspectOpaqueValue | DoubtKind::ExplicitOpaqueValue
             if command.action == Action::Rewrites && !state.fits_key() =>
         {
@@ -154,8 +154,7 @@ fn verdict(
         // only if the key changes while it runs, as after `git switch`.
         DoubtKind::UnkeptKey => facts.warn(),
 
-        // The checkout lacks a change such as a member's removal, so a state that fits proves
-        // nothing.
+        // The checkout lacks a change such as a member's removal, which no state can excuse.
         DoubtKind::OutdatedBranch => facts.warn_or_refuse(),
         DoubtKind::PossiblyOutdatedBranch => facts.warn(),
     }
@@ -356,7 +355,6 @@ impl Case {
     }
 }
 
-/// Whether the verdicts depend on the proof.
 fn varies(verdicts: impl Fn(Proof) -> Vec<Verdict>) -> bool {
     let without = verdicts(Proof::Absent);
     Proof::ALL
@@ -364,7 +362,7 @@ fn varies(verdicts: impl Fn(Proof) -> Vec<Verdict>) -> bool {
         .any(|proof| verdicts(proof) != without)
 }
 
-/// The warning about an opaque block replaces any other that has the same cause.
+/// `SuspectOpaqueValue` can repeat another doubt's cause, and then replaces that doubt's warning.
 fn warnings(doubts: &[&Doubt]) -> Vec<Message> {
     let is_opaque = |doubt: &Doubt| doubt.kind == DoubtKind::SuspectOpaqueValue;
     let is_replaced = |doubt: &Doubt| {

@@ -92,9 +92,8 @@ impl Doubts {
         self.add_warning(DoubtKind::ExplicitOpaqueValue, Some(warning));
     }
 
-    /// Call this before a rewrite of several states. A value that is right for only one of them
-    /// normally fails to decrypt the others. A recovery identity decrypts them all, and so hides
-    /// that mistake.
+    /// A value that is right for only one of several states normally fails to decrypt the others. A
+    /// recovery identity decrypts them all, and so hides that mistake.
     pub(crate) fn add_recovery(&mut self, providers: &KeyProviders<'_>, coverage: Coverage) {
         if !providers.has_recovery_identity() {
             return;
