@@ -53,7 +53,6 @@ pub use report::{AccessReport, Step};
 /// Everything that gives access to some states.
 #[derive(Default)]
 pub struct Access {
-    /// The key files that [`Access::search`] found.
     found_key_files: BTreeSet<PathBuf>,
     /// The `team` blocks, once for each state.
     teams: Vec<TeamUse>,

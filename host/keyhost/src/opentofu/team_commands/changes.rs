@@ -139,7 +139,6 @@ fn of_kept_entry(earlier: &Holder, entry: &Entry, removed_in: Option<u32>) -> Ve
     lines
 }
 
-/// The number of the last generation that removed the holder with this ID.
 pub(super) fn last_removal(contents: &Contents, id: &str) -> Option<u32> {
     contents
         .generations

@@ -39,7 +39,7 @@ pub(super) struct Lock {
     /// not exist yet.
     _directory: File,
     /// The open key file, if it exists. It detects a change by any other program, such as Git.
-    file: Option<LockedFile>,
+    pub(super) file: Option<LockedFile>,
 }
 
 /// The next version of a key file.
@@ -76,7 +76,6 @@ impl TeamKey<'_> {
         })
     }
 
-    /// Parses the locked file.
     pub(super) fn read(&self, lock: &Lock) -> Result<KeyFile> {
         let bytes = lock
             .file
@@ -204,7 +203,6 @@ impl TeamKey<'_> {
         )))
     }
 
-    /// Writes the draft, unless it has no changes.
     pub(super) fn commit(&self, lock: &Lock, old: &Contents, draft: &Draft) -> Result<Outcome> {
         let mut outcome = Outcome::new(old, &draft.contents);
         if !outcome.changes.is_empty() {
@@ -303,12 +301,6 @@ impl TeamKey<'_> {
 
     fn io_error(&self, action: &'static str, error: &io::Error) -> TeamError {
         TeamError::io(action, self.block.name(), error)
-    }
-}
-
-impl Lock {
-    pub(super) fn has_file(&self) -> bool {
-        self.file.is_some()
     }
 }
 

@@ -44,7 +44,7 @@ impl TeamKey<'_> {
         let mut recovery = recovery.to_vec();
         recovery.extend(configured.filter(|key| !is_member(key)));
 
-        if lock.has_file() {
+        if lock.file.is_some() {
             let file = self.read(&lock)?;
             let requested = members.iter().chain(&recovery).map(NewMember::id);
             if file.contents.ids().collect::<BTreeSet<_>>() != requested.collect() {

@@ -30,7 +30,6 @@ use crate::paths::{canonical, directory_of, shown};
 pub struct Exposures {
     /// The key files below each directory that was searched.
     searched: BTreeMap<PathBuf, Vec<(PathBuf, Contents)>>,
-    /// See [`Exposures::quick`].
     is_quick: bool,
 }
 
@@ -76,7 +75,7 @@ impl TeamKey<'_> {
         let own = [(canonical(self.path()), KeyFile::read(self.path())?.contents)];
 
         let mut warnings: Vec<Message> = Vec::new();
-        for (path, contents) in self.other_files() {
+        for (path, contents) in self.search_other_files().files {
             if let Some(warning) = exposure(&path, &contents, &own) {
                 // Only a state shows which configuration and variables select that file.
                 warnings.push(warning.help(format!(
@@ -93,8 +92,9 @@ impl TeamKey<'_> {
     /// common, current or not. [`TeamKey::create`] reports a file that cannot be read.
     pub fn copy_warning(&self) -> Option<Message> {
         let own = KeyFile::read(self.path()).ok()?;
-        let (other, _) = self
-            .other_files()
+        let others = self.search_other_files().files;
+        let (other, _) = others
+            .into_iter()
             .find(|(_, contents)| contents.is_related_to(&own.contents))?;
 
         Some(message!(
@@ -150,7 +150,6 @@ fn outsiders(own: &Contents, other: &Contents) -> BTreeSet<String> {
         }
     }
 
-    // These are the removals that `other` has made since the copy.
     for (_, removal) in other.removals_since(own) {
         // Replacing a provider's key is recorded as a removal, while the provider stays listed.
         let is_replaced = other

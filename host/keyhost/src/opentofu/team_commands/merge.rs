@@ -90,7 +90,6 @@ impl TeamKey<'_> {
         let mut draft = self.draft_of(plan, sides)?;
         self.check_limits(&draft.contents)?;
         self.check_undecided(plan, &draft, sides)?;
-        // A key that a `recovery` block lists must stay in the file.
         self.check_recovery_blocks(&sides.map(|side| &side.contents), &draft.contents)?;
 
         match &plan.new_generation {
@@ -243,7 +242,6 @@ impl TeamKey<'_> {
         Ok((one, two))
     }
 
-    /// One side of a conflict, from Git's index.
     fn staged(&self, stage: ConflictSide, side: &str) -> Result<KeyFile> {
         let name = self.block.name();
 

@@ -158,7 +158,6 @@ pub(super) fn confirm_revoked(
     )))
 }
 
-/// Resolves names, fingerprints and addresses to members and recovery keys.
 fn select(contents: &Contents, names: &[String], file: &str) -> Result<Vec<Removal>> {
     let mut all: Vec<_> = contents.holders().map(|holder| holder.removal()).collect();
     let is_named = |holder: &Removal, name: &String| holder.id == *name || holder.name == *name;

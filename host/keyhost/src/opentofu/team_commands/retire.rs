@@ -53,7 +53,6 @@ pub struct Retirement<'a> {
     key: &'a TeamKey<'a>,
     lock: Lock,
     draft: Draft,
-    /// The configuration whose fallbacks the caller is going to remove.
     edited: Option<PathBuf>,
     /// Why some states may still need an earlier generation or a fallback.
     blockers: Vec<Message>,
@@ -70,11 +69,8 @@ pub struct Retirement<'a> {
 }
 
 impl<'a> TeamKey<'a> {
-    /// Starts a retirement: takes the write lock and decrypts the key file.
-    ///
-    /// Fallbacks that accept data from outside the team do not block the retirement if they are in
-    /// the configuration at `edited`. The caller must remove those between [`Retirement::check`]
-    /// and [`Retirement::finish`].
+    /// Takes the write lock and decrypts the key file. The fallbacks of the configuration at
+    /// `edited` do not block, so the caller must remove them between `check` and `finish`.
     ///
     /// # Errors
     /// If the file cannot be unlocked.

@@ -64,7 +64,6 @@ impl Selector {
         Some(Self::of(agent, session, &address))
     }
 
-    /// Selects a team key of one of the agent's configurations.
     pub(super) fn of(agent: &Agent, session: &Session, address: &Address) -> Self {
         let config = session.config();
         let variant = &session.loaded().variant;

@@ -180,7 +180,6 @@ pub fn consequences(path: &Path) -> Vec<&'static str> {
     notes
 }
 
-/// The members that replace a provider: the recipients of an `age` block, or else the provider.
 fn initial_members(
     providers: &KeyProviders<'_>,
     address: &Address,
@@ -199,7 +198,6 @@ fn initial_members(
         .collect())
 }
 
-/// The public keys in an `age` block's `recipients` and `recipients_file`.
 pub(super) fn recipients(providers: &KeyProviders<'_>, address: &Address) -> Result<Vec<Key>> {
     let settings = Settings {
         attributes: providers.blocks.plain_attributes(address)?,
@@ -232,7 +230,6 @@ pub(super) fn recipients(providers: &KeyProviders<'_>, address: &Address) -> Res
     })
 }
 
-/// Refuses a key provider block whose key may vary.
 fn refuse_varying(providers: &KeyProviders<'_>, address: &Address, text: &str) -> Result<()> {
     let config = providers.config;
     let descriptor = providers.blocks.descriptor(address)?;

@@ -22,7 +22,6 @@ use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::paths::{canonical, identity, shown};
 
-/// The result of [`TeamKey::search_other_files`].
 pub(super) struct OtherFiles {
     pub(super) files: Vec<(PathBuf, Contents)>,
     /// False if a directory or a key file could not be read, as after a merge conflict.
@@ -142,12 +141,7 @@ impl TeamKey<'_> {
         }
     }
 
-    /// The unauthenticated contents of the repository's other key files.
-    pub(super) fn other_files(&self) -> impl Iterator<Item = (PathBuf, Contents)> {
-        self.search_other_files().files.into_iter()
-    }
-
-    /// Like [`Self::other_files`], but also says whether there may be more. Both warn about that.
+    /// The repository's other key files, unauthenticated. Warns if there may be more.
     pub(super) fn search_other_files(&self) -> OtherFiles {
         let own = canonical(self.path());
         let directory = canonical(self.providers.config.directory());
@@ -172,7 +166,7 @@ impl TeamKey<'_> {
         let kept: HashSet<_> = own.contents.ids().collect();
 
         let mut lines = Vec::new();
-        for (path, contents) in self.other_files() {
+        for (path, contents) in self.search_other_files().files {
             for holder in contents.holders() {
                 let is_removed = removed
                     .iter()

@@ -23,7 +23,8 @@ use crate::opentofu::state_resolution::lookup::{Declared, Lookup};
 use crate::opentofu::state_resolution::tree::Tree;
 use crate::paths::{canonical, directory_of};
 
-/// The first of the declared `var_files` that gives a variable another value than it has in `config`.
+/// The first declared file that gives `variable` another value than `config`, or an invalid value.
+/// A file that should exist but does not is an error, since it may well have another value.
 pub(super) fn overriding_file(
     config: &Config,
     variable: &str,
@@ -67,7 +68,7 @@ fn declared_var_files(config: &Config, text: &str) -> Result<BTreeSet<PathBuf>> 
     let states = States::parse(source, Syntax::Hcl, config.directory())?;
     let top = canonical(config.directory());
 
-    // A module that a block names counts even if this checkout lacks it.
+    // First the modules that a block names, which count even if this checkout lacks them.
     let mut files = BTreeSet::new();
     for block in &states.modules {
         if !block.is_pattern() && !block.var_files.is_empty() {
@@ -78,8 +79,8 @@ fn declared_var_files(config: &Config, text: &str) -> Result<BTreeSet<PathBuf>> 
         }
     }
 
-    // Other modules get their files through a pattern, or from another `keyhost.hcl`. A file with
-    // another name must come from `--config`, and is then the only one that applies.
+    // Then the modules on disk, which may get files through a pattern or another `keyhost.hcl`. A
+    // configuration with another name comes from `--config`, and is the only one that applies.
     let finds_other_configs = config.file().is_some_and(|path| path.ends_with(CONFIG));
     let lookup = Lookup::new(Environment::current(), config.file(), finds_other_configs);
     for module in modules_below(&top) {
@@ -118,12 +119,11 @@ fn files_despite_exclusions(lookup: &Lookup, module: &Path) -> Result<Vec<PathBu
     Ok(files)
 }
 
-/// The `var_files` of a module's `locations`, including those that should exist but do not.
 fn files_of_module(module: &Path, locations: &[Declaration], is_excluded: bool) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for location in locations {
-        // A label such as `module "svc/*"` also matches modules that never had these files, which
-        // the user then excludes.
+        // Missing files are kept, so that the caller fails. But a label such as `module "svc/*"`
+        // also matches modules that never had these files, which the user then excludes.
         let may_be_absent = is_excluded && location.is_pattern();
         files.extend(paths(module, location).filter(|path| !may_be_absent || path.exists()));
     }

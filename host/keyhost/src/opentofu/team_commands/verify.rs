@@ -22,7 +22,6 @@ use crate::keys::team::error::{TeamError, refused};
 use crate::keys::team::file::KeyFile;
 use crate::keys::team::member::{Holder, Member};
 
-/// The maximum number of violations that an error lists.
 const MAXIMUM_CAUSES: usize = 10;
 
 impl TeamKey<'_> {
@@ -141,7 +140,6 @@ pub(super) fn violations(base: &Contents, file: &Contents) -> Vec<String> {
     causes
 }
 
-/// Describes the base's generations that the file drops or alters.
 fn changed_generations(base: &Contents, file: &Contents) -> Vec<String> {
     let mut causes = Vec::new();
     for old in &base.generations {
@@ -184,7 +182,6 @@ fn unrecorded_removals(base: &Contents, file: &Contents) -> Vec<Holder> {
         .collect()
 }
 
-/// Describes the changes that need a new generation, in a file that has started none.
 fn changes_without_generation(base: &Contents, file: &Contents) -> Vec<String> {
     let mut causes = Vec::new();
 

@@ -107,7 +107,6 @@ impl Person {
             .any(|recipient| self.is(recipient))
     }
 
-    /// The generations that this person may know, according to one version of a key file.
     pub(super) fn generations(&self, contents: &Contents) -> BTreeSet<Id> {
         let generations = &contents.generations;
         let all: BTreeSet<_> = generations

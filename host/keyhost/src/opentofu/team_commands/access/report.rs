@@ -149,8 +149,6 @@ impl Access {
         files
     }
 
-    /// The generations that `person` may know, according to the key files' `versions` and the
-    /// states.
     fn known_generations(&self, person: &Person, versions: &[&Contents]) -> BTreeSet<Id> {
         // Generations are compared by ID across all files, because one may be a copy of another.
         let mut known: BTreeSet<_> = versions

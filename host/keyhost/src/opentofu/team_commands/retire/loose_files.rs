@@ -80,7 +80,6 @@ impl Retirement<'_> {
         }
     }
 
-    /// The blocker for a state file that no examined backend has.
     fn loose_file_blocker(
         &self,
         lookup: &Lookup,

@@ -30,7 +30,6 @@ use crate::opentofu::state_resolution::gap::Sign;
 use crate::opentofu::state_resolution::neighbour::is_neighbour;
 use crate::paths::{canonical, module_name, shown};
 
-/// Why a module's states could not all be examined.
 struct Obstacles {
     gaps: Vec<Gap>,
     failure: Option<Error>,
@@ -87,7 +86,8 @@ impl Retirement<'_> {
             blockers.push(failure_blocker(&error, &name, &source, complete));
         }
         for mut blocker in blockers {
-            // The usual advice assumes that the module uses keyhost, which a *neighbour* does not.
+            // A *neighbour* does not use keyhost, but its state may have got this key from another
+            // directory. The usual advice does not fit such a module.
             if usage != KeyFileUse::Overridden
                 && is_neighbour(&inventory.lookup(&entry.directory), &source)
             {
@@ -98,8 +98,7 @@ impl Retirement<'_> {
         None
     }
 
-    /// Examines a module's states if the inventory could tell where they are, and adds what went
-    /// wrong to the `gaps` that the inventory found.
+    /// Examines a module's states, if the inventory could tell where they are.
     fn examine_module(
         &mut self,
         inventory: &Inventory<'_>,
@@ -182,9 +181,9 @@ impl Retirement<'_> {
         Ok(no_state.or(unmatched_wildcard).or(incomplete_list))
     }
 
-    /// With a key file per workspace, the backend may not list this file's workspace at all. If no
-    /// listed one is `affected`, the workspace that is selected in the configuration's directory
-    /// counts as affected and without a state, provided that it has this key file.
+    /// With a key file per workspace, the backend may not list this file's workspace at all. So if
+    /// none is `affected`, this adds the one selected in the configuration's directory, if it has
+    /// this key file. Its absent local state blocks only if the whole search finds no state.
     fn add_unlisted_workspace(
         &mut self,
         module: &Module<'_>,
@@ -216,8 +215,8 @@ impl Retirement<'_> {
     /// Returns a gap if a location from a `states` block has no state in the `affected` workspaces,
     /// since its settings may be wrong. One that may just not be deployed yet gets a warning.
     fn check_declared_location(&self, module: &Module<'_>, affected: &[String]) -> Option<Gap> {
-        // `module` has noted each workspace that had no state. With a `*` in the settings, only the
-        // workspaces to which it applies can tell whether the settings are right.
+        // For a declared location, `module` has noted each workspace without a state, and has a gap
+        // if that is true of all those given. With a `*`, only those to which it applies count.
         let gap = module.take_empty_gap(&module.workspaces_showing_location(affected))?;
         if gap.may_be_undeployed() {
             self.key.providers.user.warn_once(&gap.explain());
@@ -227,7 +226,6 @@ impl Retirement<'_> {
     }
 }
 
-/// The blocker for the module in `source`, which could not be examined because of `error`.
 fn failure_blocker(
     error: &Error,
     name: &str,

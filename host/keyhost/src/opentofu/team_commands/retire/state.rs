@@ -1,7 +1,9 @@
 //! Decides whether one workspace's state blocks a retirement.
 //!
-//! The [parent module](super) defines *generation*, *neighbour* and the *edited* configuration,
-//! whose fallbacks are about to be removed. What a state must show depends on its configured key:
+//! A retirement stops accepting the earlier *generations* (secrets) of a key file, and may remove
+//! the fallbacks of one configuration, the *edited* one. A state that needs either would become
+//! unreadable. A *neighbour* is a module that does not use keyhost, but whose state may have been
+//! encrypted from another directory. What a state must show depends on its configured key:
 //!
 //! | Its configuration has | The state blocks if it |
 //! |---|---|
@@ -27,10 +29,8 @@ use crate::opentofu::state_resolution::resolver::Unit;
 use crate::opentofu::status::{Status, own_block};
 use crate::paths::{module_name, shown};
 
-/// What [`Retirement::examine_workspace`] found.
 #[derive(PartialEq)]
 pub(super) enum WorkspaceState {
-    /// The retirement does not affect the workspace.
     Unaffected,
     Absent,
     Present,
@@ -63,6 +63,7 @@ impl Retirement<'_> {
                 Some(team) if self.selected_file().has_path(&team.path) => {
                     self.examine_with_this_key(name, &status, &session, agent, &unit);
                 }
+                // `usage` also counts a fallback, a parent's key and the edited configuration.
                 team => self.examine_with_other_key(name, &status, &session, team.as_ref())?,
             }
         }
@@ -192,7 +193,6 @@ impl Retirement<'_> {
             .then_some(own.number)
     }
 
-    /// Blocks the retirement with each problem of a state of the module in `directory`.
     fn add_problems(&mut self, name: &str, status: &Status, directory: &Path) {
         for problem in &status.problems {
             let problem = message!("{name}: ", then = Message::parse(problem));
@@ -207,7 +207,7 @@ impl Retirement<'_> {
         }
     }
 
-    /// Records a configuration's forgeable fallbacks, unless the caller is going to remove them.
+    /// The caller removes the edited configuration's fallbacks. Any others make `finish` fail.
     fn add_forgeable_fallbacks(&mut self, session: &Session) {
         if self.is_edited(session) {
             return;
@@ -231,7 +231,6 @@ impl Retirement<'_> {
     }
 }
 
-/// The team key that a configuration encrypts states with, if any.
 fn team_of_states(session: &Session) -> Result<Option<TeamBlock>> {
     let providers = session.providers();
     providers

@@ -8,7 +8,10 @@
 //! | Knows an earlier one that is still accepted | Forge a state | `team retire` has run |
 //! | Uses a fallback that *bypasses* the team key | Forge a state | The fallback is removed |
 //!
-//! The [parent module](super) defines findings and limits, and puts the steps in order.
+//! Each such access is a *finding*. What keyhost cannot judge, such as who knows a passphrase, is a
+//! *limit*, which does not fail the check. The steps are printed in this order: `report.steps`
+//! (manual steps and new generations), `commit_before_rekey`, `rekeys`, `retirements` and
+//! `commit_after_retire`.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -28,7 +31,6 @@ const REVOKED: &str = "--revoked";
 /// The arguments of a `keyhost team` command.
 type TeamCommand = Vec<String>;
 
-/// What a key file's generations need.
 #[derive(PartialEq)]
 enum Remedy {
     /// These commands start a generation. The earlier ones then have to be retired.
@@ -57,8 +59,8 @@ impl Check<'_> {
             .collect();
         let is_bypassed = self.check_fallbacks(&users);
 
-        // If no configuration here encrypts states with the file, it may have states elsewhere.
-        // Changing it could strand them, or fork another team's file, so no command is advised.
+        // If no configuration here encrypts states with the file, it may have states elsewhere. A
+        // new generation could strand them, or fork another team's file, so none is advised.
         let Some(user) = users.iter().find(|team| team.is_for_states) else {
             if needs_retirement {
                 self.add_manual_step(if users.is_empty() {
@@ -77,7 +79,7 @@ impl Check<'_> {
                     self.add_team_step(user, contents, command);
                 }
             }
-            // The new generation has been started already, but not committed.
+            // The new generation exists, but is not committed. `check_state` adds any `rekey`.
             Remedy::Retirement
                 if head.is_some_and(|head| !head.has(&contents.current().reference)) =>
             {
@@ -99,7 +101,6 @@ impl Check<'_> {
         }
     }
 
-    /// Reports the person's access through the file `name`, and returns what ends it.
     fn find_remedy(&mut self, name: &str, contents: &Contents) -> Remedy {
         let commands = self.check_holders(name, contents);
         if !commands.is_empty() {
@@ -160,8 +161,8 @@ impl Check<'_> {
                 self.add_finding(format!(
                     "{file} lists {holder}, which has {who} as a recipient"
                 ));
-                // Step 1 removes the person from the `age` block. Adding the provider again then
-                // replaces its key in the file, and starts a generation.
+                // An earlier step removes the person from the `age` block. Adding the provider
+                // again then replaces its key in the file, and starts a generation.
                 add.push(holder.id());
             } else {
                 self.cannot_judge(&holder.id(), file);
@@ -191,8 +192,7 @@ impl Check<'_> {
             .collect()
     }
 
-    /// Reports the earlier generations that the file accepts and the person may know. Returns
-    /// whether there are any.
+    /// Returns whether it has reported any accepted generation that the person may know.
     fn check_accepted_generations(&mut self, name: &str, contents: &Contents) -> bool {
         let who = self.who;
         let mut is_exposed = false;
@@ -238,7 +238,6 @@ impl Check<'_> {
         !bypassed.is_empty()
     }
 
-    /// Adds a `keyhost team` command for the key file of `user`, with the steps that it requires.
     fn add_team_step(&mut self, user: &TeamUse, contents: &Contents, arguments: TeamCommand) {
         let who = self.who;
         let path = user.file.as_path();
@@ -266,8 +265,7 @@ impl Check<'_> {
         }
     }
 
-    /// Names the places where the person's earlier access to a key file may live on. `head` is the
-    /// file's version in the current commit.
+    /// Names where the person's earlier access may live on. `head` is the committed version.
     fn add_key_file_limits(&mut self, path: &Path, contents: &Contents, head: Option<&Contents>) {
         let name = shown(path);
         let is_known = |generation: &Generation| self.known.contains(&generation.reference.id);

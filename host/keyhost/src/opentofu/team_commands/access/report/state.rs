@@ -53,7 +53,6 @@ impl Check<'_> {
         }
     }
 
-    /// Whether the state is plaintext, lists the person, or uses a generation that they may know.
     fn can_read(&self, status: &Status) -> bool {
         let readers = &status.readers;
         let mut keys = readers.recipients.iter().chain(&readers.recovery);

@@ -1,12 +1,14 @@
 //! Decides, for one removal in a merge, which generations the removed holders may know.
 //!
-//! The [parent module](super) defines the terms. If either version has retired the removal, the
-//! merge retires each generation that is not *unknown* to those holders. Wrongly calling one
-//! unknown lets them forge states, whereas the opposite mistake only refuses real states. So,
-//! unless they are all members again, a generation needs one of these reasons to count as unknown:
+//! A *generation* is one version of the team's secret. Whoever knows it can forge states until it
+//! is *retired* (no longer accepted). A *removal* is a generation that was started to shut out
+//! *holders* (members or recovery keys), with a [`Removal`] record for each. If `team retire` has
+//! run after it in either version, the merge retires each generation that is not *unknown* to them.
+//! Wrongly calling one unknown lets them forge states, whereas the opposite only refuses real ones.
+//! So, unless they are all members again, a generation needs one of these reasons to be unknown:
 //!
 //! 1. The numbers show it: it is the removal itself, or all generations with the previous number
-//!    are unknown. A secret opens one of those, so whoever knows it knows that one too.
+//!    are unknown. Its secret decrypts one of theirs, so holders who knew it would know that one.
 //! 2. It is the current generation of a version that has the removal.
 //! 3. Each version that has it has [withheld](Standing::Withheld) it from them.
 //!
@@ -22,10 +24,8 @@ use crate::keys::team::contents::{Generation, Removal};
 use crate::keys::team::metadata::Id;
 use crate::opentofu::team_commands::history;
 
-/// How far one version has got with the removal.
 #[derive(Clone, Copy, PartialEq)]
 enum Progress {
-    /// Only the other version has the removal.
     Missing,
     Recorded,
     /// `keyhost team retire` has run since the removal.
@@ -35,7 +35,6 @@ enum Progress {
 /// What one version says about one generation and the removed holders.
 #[derive(Clone, Copy, PartialEq)]
 enum Standing {
-    /// Only the other version has the generation.
     Absent,
     /// As far as this version can tell, they never got it.
     Withheld,
@@ -45,7 +44,6 @@ enum Standing {
     AcceptedWithoutNote,
 }
 
-/// What both versions together show about one removal.
 pub(super) struct JointEvidence<'a> {
     removal_id: Id,
     /// The removed holders that the result has to keep out.
@@ -114,11 +112,11 @@ impl<'a> JointEvidence<'a> {
         use Standing::{Absent, AcceptedWithoutNote, Withheld};
 
         let [one, two] = &self.by_version;
-        let is_proven = |evidence: &Evidence<'_>| {
+        let has_reason_1_or_2 = |evidence: &Evidence<'_>| {
             evidence.is_current_after_removal(generation)
                 || evidence.is_unknown_by_own_numbering(generation, unknown)
         };
-        if is_proven(one) || is_proven(two) {
+        if has_reason_1_or_2(one) || has_reason_1_or_2(two) {
             return true;
         }
 
@@ -216,7 +214,8 @@ impl<'a> Evidence<'a> {
     /// Whether this version makes the merge retire a generation that is not unknown.
     fn retires(&self, generation: &Generation, other: &Self) -> bool {
         match self.standing(generation) {
-            // It may only have lost its note, so it stays accepted unless `other` shows otherwise.
+            // It may only have lost its note. If `other` cannot tell either, as when it lacks the
+            // generation, this version leaves it accepted, although it is not unknown.
             Standing::AcceptedWithoutNote => other.is_exposing_branch(generation),
             _ => self.progress == Progress::Retired,
         }
@@ -225,9 +224,10 @@ impl<'a> Evidence<'a> {
     /// Whether this version is a branch from before the removal that may have given the holders a
     /// generation, which shows that the other version is wrong to accept it.
     fn is_exposing_branch(&self, generation: &Generation) -> bool {
-        // Suppose that 2a removes Bob, while this branch rotates to 2b and retires 1. If 0.2.0 has
-        // merged the two, 2a follows a retired generation there, and so looks retired. But nobody
-        // has run `retire` after 2a, so that version is right to accept 2b.
+        // Suppose that 2a removes Bob, while this branch rotates to 2b and retires 1. Once 0.2.0
+        // has merged the two, 2a follows a retired generation, and so looks retired without any
+        // `retire` after it. So if this branch has retired the number before 2a, accepting 2b may
+        // be right.
         let removal_may_only_look_retired =
             history::follows_retired(&self.version.contents.generations, self.removal);
 

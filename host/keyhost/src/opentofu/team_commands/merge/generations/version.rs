@@ -2,7 +2,8 @@
 //!
 //! The [parent module](super) defines *generation*, *holder* and *removal*. In a merge, a removal
 //! may be recorded only in the other version. If that has removed Bob, this one may still list him,
-//! have removed him on its own, or never have had him.
+//! have removed him on its own, or never have had him. A removal applies to his key, and also to
+//! his name if the other version has no key of that name left.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +12,6 @@ use crate::keys::team::metadata::Id;
 use crate::opentofu::team_commands::history;
 use crate::opentofu::team_commands::merge::plan::removal_applies_to;
 
-/// One of the two versions of the key file.
 pub(super) struct Version<'a> {
     pub(super) contents: &'a Contents,
     /// The version that this one is merged with.
@@ -52,7 +52,7 @@ impl<'a> Version<'a> {
         self.dropped
             .iter()
             .filter(|holder| !members.contains(&holder.id))
-            .any(|holder| self.is_removed_by_other(record, holder))
+            .any(|holder| removal_applies_to(record, self.other, holder))
     }
 
     /// This version's generations that it never gave to the holders whom a removal has `shut_out`.
@@ -66,7 +66,7 @@ impl<'a> Version<'a> {
         let is_shut_out = |holder: &Removal| {
             shut_out
                 .iter()
-                .any(|record| self.is_removed_by_other(record, holder))
+                .any(|record| removal_applies_to(record, self.other, holder))
         };
         if self.dropped.iter().any(is_shut_out) {
             return BTreeSet::new();
@@ -85,11 +85,5 @@ impl<'a> Version<'a> {
             }
         }
         withheld
-    }
-
-    /// Whether a `record` that only the other version has applies to a `holder` of this one. It
-    /// does by key, and also by name if the other version has no key of that name left.
-    fn is_removed_by_other(&self, record: &Removal, holder: &Removal) -> bool {
-        removal_applies_to(record, self.other, holder)
     }
 }
