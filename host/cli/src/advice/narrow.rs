@@ -1,14 +1,13 @@
 //! Builders that aim an [`Advice`] at the module, workspace or team key file of one message.
 //!
-//! For example, `keyhost status` may cover many modules, but a message about the workspace `live`
-//! of `app` should suggest `TF_WORKSPACE=live keyhost exec -- tofu -chdir=app …`.
+//! For example, `keyhost status` covers many modules. For a message about one, `about` gives
+//! `TF_WORKSPACE=live keyhost exec -- tofu -chdir=app …`, and `covering` gives `keyhost rekey app`.
 //!
-//! A [`Selector`] holds what makes a `team` command use one *key file*, in which a team keeps its
-//! secret. Start with [`current`](super::current), and apply [`Advice::for_key_file`] last, because
-//! another builder could change the directory or workspace that it has chosen.
+//! Relative paths start in `base`, the working directory, and are adjusted only when printed.
+//! `enter` records a `cd` for every command, which wins over `module` and `options.chdir`.
 //!
-//! A configuration is *named* if `--config` or `KEYHOST_CONFIG` gives its path, which is then in
-//! `global.config`. Otherwise keyhost searches for it, so reaching another one takes a `cd`.
+//! A configuration is *named*, in `global.config`, if `--config` or `KEYHOST_CONFIG` gives its
+//! path. Otherwise keyhost searches for it, so reaching another one takes a `cd`.
 
 use std::path::{Path, PathBuf};
 
@@ -42,8 +41,9 @@ impl Advice {
         self
     }
 
-    /// Aims all commands at one team key file, by setting whatever chooses that file: the
-    /// directory, `--key`, the workspace and the variables.
+    /// Aims all commands at one *key file*, in which a team keeps its secret. `key` holds what
+    /// chooses that file: the configuration, `--key`, the workspace and the variables. Apply this
+    /// builder last, because another could change the directory or workspace that it has chosen.
     pub(crate) fn for_key_file(mut self, key: &Selector) -> Self {
         // These two could send `team` commands to another key file.
         self.for_team = None;
@@ -80,9 +80,9 @@ impl Advice {
         self.environment
             .retain_exported(|name| key.overridden.iter().all(|other| other != name));
         for file in &key.var_files {
-            self.global
-                .var_files
-                .push(Some(relative_to(&self.base, &canonical(file))));
+            // `None` would stand for a pipe, which cannot be read again.
+            let path = relative_to(&self.base, &canonical(file));
+            self.global.var_files.push(Some(path));
         }
         self
     }
@@ -124,8 +124,8 @@ impl Advice {
         self
     }
 
-    /// Makes commands run in the module beside `config`, where `tofu` has to run. If the user named
-    /// a configuration, they name `config`.
+    /// Makes commands `cd` into the module beside `config`, where `tofu` has to run. `config` also
+    /// replaces a named configuration.
     pub(crate) fn beside(mut self, config: &Path) -> Self {
         if self.global.config.is_some() {
             self.global.config = Some(config.to_owned());
@@ -134,7 +134,7 @@ impl Advice {
     }
 
     /// Aims commands at one of several modules, or at its state in `workspace`. `tofu` gets
-    /// `-chdir`, and a command without such an option may `cd` into the module.
+    /// `-chdir`. Commands such as `team` `cd` into `module`, if it has another configuration.
     pub(crate) fn about(mut self, module: &Path, workspace: Option<&str>) -> Self {
         self.module = Some(module.to_owned());
         self.options.chdir = (module != Path::new(".")).then(|| module.to_owned());
@@ -144,7 +144,7 @@ impl Advice {
         }
     }
 
-    /// Sets `TF_WORKSPACE`, unless a command for `module` would use the workspace `name` anyway.
+    /// Sets `TF_WORKSPACE`, or changes nothing if `name` is already the workspace of `module`.
     pub(crate) fn in_workspace(mut self, module: &Path, name: &str) -> Self {
         // With a named configuration, commands stay in the working directory, so the workspace that
         // is selected there counts too.

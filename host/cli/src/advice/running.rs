@@ -1,12 +1,11 @@
-//! Records the running command's options as an [`Advice`], so that the commands which its messages
-//! suggest can repeat them.
+//! Records the running command's options as an [`Advice`], so that suggested commands repeat them.
+//! After `keyhost --var env=prod team rotate`, a message must suggest `team retire` with the same
+//! `--var`, or it would act on another environment's key. [`super::words`] prints the record.
 //!
-//! The record is built in steps. [`start`] takes the command line, but not yet any variable's
-//! value, because that may be a passphrase. [`add_config`] adds the values that a loaded
-//! configuration shows to be public. Commands may then refine the record.
-//!
-//! The user typed the options of `keyhost exec`, but messages also come from the keyhost processes
-//! below it. [`pass_on`] gives them the record through the environment.
+//! 1. [`start`] takes the command line, but no variable's value, because that may be a passphrase.
+//! 2. [`add_config`] adds the *public* values: those that a configuration uses to name a key.
+//! 3. A command may refine the record, with [`select_team_key`] or [`drop_unused_exports`].
+//! 4. `exec` calls [`pass_on`], because messages also come from the keyhost processes below it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
@@ -53,6 +52,7 @@ pub(crate) fn start(Cli { global, command }: &Cli) {
         return;
     }
 
+    // A suggested command names the configuration as the user did: `--config` or `KEYHOST_CONFIG`.
     let mut advice = Advice::plain();
     advice.global.config = global.named_config();
     advice.global.is_config_from_environment = global.named_config() != global.config;
@@ -61,6 +61,7 @@ pub(crate) fn start(Cli { global, command }: &Cli) {
     }
     advice.add_inputs(global);
 
+    // Only these commands have options of their own that a suggested command repeats.
     match command {
         Command::Team(team) => {
             advice.options.key = team.key.as_ref().map(ToString::to_string);
@@ -72,10 +73,8 @@ pub(crate) fn start(Cli { global, command }: &Cli) {
         Command::Status(status) => advice.add_modules(&status.modules),
         Command::Rekey(rekey) => {
             advice.add_modules(&rekey.modules);
-            advice
-                .options
-                .rekeyed_workspace
-                .clone_from(&rekey.workspace);
+            let options = &mut advice.options;
+            options.rekeyed_workspace.clone_from(&rekey.workspace);
         }
         Command::Exec(exec) => advice.add_exec(exec, global.allow_retired),
         _ => {}
@@ -93,14 +92,14 @@ pub(crate) fn add_config(config: &Config, options: &[String]) {
     advice.add_declarations(config);
 }
 
-/// Makes suggested commands repeat a `TF_VAR_…` or `KEYHOST_VAR_…` only if its variable is `taken`.
+/// Forgets each `TF_VAR_…` or `KEYHOST_VAR_…` whose variable is not `used` by an examined state.
+/// Call it after the last [`add_config`], which would record them again.
 ///
-/// For example, the user has exported `TF_VAR_env=dev`, but `status` covers only states whose
-/// declared `var_files` set `env`. A suggested command that repeated the value would pass it to the
-/// `tofu` of other environments too, and a `strict` configuration refuses that.
-pub(crate) fn drop_unused_exports(taken: &BTreeSet<String>) {
+/// For example, `TF_VAR_env=dev` is exported, but every state's declared `var_files` set `env`.
+/// Repeating it would pass it to the `tofu` of other environments, which `strict` refuses.
+pub(crate) fn drop_unused_exports(used: &BTreeSet<String>) {
     let assignments = &mut lock().environment;
-    assignments.retain_exported(|name| taken.contains(name));
+    assignments.retain_exported(|name| used.contains(name));
 }
 
 /// Aims suggested `team` commands at the key file that the running command uses.
@@ -120,7 +119,7 @@ pub(crate) fn pass_on(command: &mut std::process::Command) {
 }
 
 impl Advice {
-    /// The advice of a command without options.
+    /// The advice of a command without options. Recorded relative paths start in `base`.
     fn plain() -> Self {
         Self {
             base: canonical(Path::new("")),
@@ -170,9 +169,8 @@ impl Advice {
             self.global.variables.insert(name, None);
         }
         for file in &global.var_file {
-            self.global
-                .var_files
-                .push((!is_pipe(file)).then(|| file.clone()));
+            let rereadable = (!is_pipe(file)).then(|| file.clone());
+            self.global.var_files.push(rereadable);
         }
     }
 
@@ -197,15 +195,15 @@ impl Advice {
                 if config.is_public(name, value) {
                     self.environment.values.insert(key.into(), value.into());
                 } else if config.has_key_default(name) && !value.is_empty() {
-                    // The value may be secret, so it cannot be printed. But the variable has a
-                    // default that could select another key, so the command gets a placeholder.
+                    // The value may be secret, but without it the default could select another key.
+                    // A `required` name is printed with a placeholder for the user to fill in.
                     self.environment.required.insert(key.into());
                 }
             }
         }
     }
 
-    /// Records which `--var` variables `config` declares.
+    /// Records which `--var` variables `config` declares, so that its commands can omit the others.
     fn add_declarations(&mut self, config: &Config) {
         if self.global.variables.is_empty() {
             return;
@@ -261,10 +259,11 @@ impl Advice {
             .migrate_from
             .as_ref()
             .map(|method| method_name(method).into());
+
+        // `rekey` and `status` repeat `--migrate-from` too, but only `exec` repeats these.
         if let Some(method) = &exec.migrate_to {
-            options
-                .exec_options
-                .push(format!("--migrate-to {}", method_name(method)));
+            let option = format!("--migrate-to {}", method_name(method));
+            options.exec_options.push(option);
         }
         if allows_retired {
             options.exec_options.push("--allow-retired".into());

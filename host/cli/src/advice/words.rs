@@ -1,10 +1,8 @@
-//! Writes the shell words of one suggested command, with the options that [`Advice`] has recorded.
-//!
-//! A complete command has these parts, each only if it is needed:
+//! Writes the shell words of one suggested command, from the fields that [`Advice`] has recorded:
 //!
 //! ```text
 //! TF_WORKSPACE=live                                from `environment`
-//! keyhost exec RESOURCE --env A=b --keep-env --    an `exec` that opens the leases again
+//! keyhost exec RESOURCE --env A=b --keep-env --    an `exec` that reopens `options.leases`
 //! keyhost --var env=prod                           from `global`
 //! rekey --key-file prod.team app                   the message's command, with `options`
 //! ```
@@ -28,7 +26,7 @@ use super::suggested::{OptionSet, SuggestedCommand};
 use super::{Advice, config_of};
 use crate::operands::{in_shell, is_standard_stream};
 
-/// Every message that suggests `keyhost exec -- tofu …` must spell the program like this.
+/// A message must spell `exec`'s program like this, or it gets neither `-chdir` nor another `tofu`.
 const TOFU: &str = "-- tofu ";
 
 /// Identifies the command of `Finding::ErroredState`, which pushes an unsaved state from a pipe.
@@ -55,12 +53,14 @@ impl Advice {
         for (name, value) in &self.environment.values {
             words.push(format!("{name}={}", in_shell(value.as_ref())));
         }
+        // These values may be secret, but omitting one could select another key.
         for name in &self.environment.required {
             if !self.environment.values.contains_key(name) {
                 words.push(format!("{name}={}", placeholder(name)));
             }
         }
 
+        // The workspace is unknown after a script that used several.
         if self.environment.is_workspace_unknown {
             words.push(format!("{WORKSPACE}={}", placeholder("FAILED_WORKSPACE")));
         }
@@ -82,11 +82,8 @@ impl Advice {
     }
 
     fn credentials_words(&self, command: &SuggestedCommand<'_>) -> Vec<String> {
-        let option = self
-            .options
-            .helper
-            .as_ref()
-            .map(|helper| format!("--helper {}", in_shell(helper.as_ref())));
+        let helper = self.options.helper.as_ref();
+        let option = helper.map(|helper| format!("--helper {}", in_shell(helper.as_ref())));
         self.plain_words(command, option)
     }
 
@@ -109,7 +106,7 @@ impl Advice {
 
     fn exec_words(&self, command: &SuggestedCommand<'_>) -> Vec<String> {
         // The running command's configuration declares the leases. If the suggested `exec` finds
-        // the same one, it opens them itself. Otherwise an outer `exec` has to, as in
+        // the same one, it opens them itself. After a `cd` to another, an outer `exec` has to:
         // `keyhost --config ../keyhost.hcl exec RESOURCE --keep-env -- keyhost exec -- tofu …`.
         let mut options = Vec::new();
         let mut words = if self.has_other_config(self.run_directory()) {
@@ -119,7 +116,9 @@ impl Advice {
             self.enclosing_lease_words(self.run_directory())
         };
         options.extend(self.migration_option());
+        // These are the options that only `exec` repeats, such as `--allow-retired`.
         options.extend_from_slice(&self.options.exec_options);
+        // The message's own options win. `lacks` looks for an entry's first word.
         options.retain(|option| command.lacks(option));
 
         let replacement = format!("-- {} ", self.tofu_replacement(command.arguments));
@@ -130,7 +129,7 @@ impl Advice {
         words
     }
 
-    /// `rekey` or `status`.
+    /// `rekey` or `status`, which search directories for modules.
     fn search_words(&self, command: &SuggestedCommand<'_>) -> Vec<String> {
         let mut options = Vec::new();
         if let Some(path) = &self.options.key_file {
@@ -157,12 +156,9 @@ impl Advice {
 
         let is_default = self.options.directories == [Path::new(".")];
         if !is_default && command.lacks_directory() {
-            words.extend(
-                self.options
-                    .directories
-                    .iter()
-                    .map(|path| self.path_word(path)),
-            );
+            for directory in &self.options.directories {
+                words.push(self.path_word(directory));
+            }
         }
         words
     }
@@ -176,10 +172,8 @@ impl Advice {
 
     /// The value needs no quotes, because the argument parser accepts only names.
     fn migration_option(&self) -> Option<String> {
-        Some(format!(
-            "--migrate-from {}",
-            self.options.migrate_from.as_ref()?
-        ))
+        let method = self.options.migrate_from.as_ref()?;
+        Some(format!("--migrate-from {method}"))
     }
 
     /// The words that replace `tofu` in these arguments of `exec`.
@@ -235,10 +229,10 @@ impl Advice {
     fn lease_words(&self, here: &Path) -> Vec<String> {
         let mut words = self.enclosing_lease_words(here);
         if let Some(leases) = &self.options.leases {
-            // This repeats the `exec` that the user ran, so it keeps every `--var`. Entering `here`
-            // only makes its paths start there.
+            // This repeats the `exec` that the user ran, with every `--var`, and paths from `here`.
             let mut moved = self.clone().enter(here);
-            // Name the configuration that declares the leases, if a search would find another.
+            // If the user named no configuration and a search from `here` would find another, name
+            // the one that declares the leases.
             if self.has_other_config(here) {
                 moved.global.config = config_of(&self.base);
             }
@@ -260,9 +254,10 @@ impl Advice {
     /// Whether the configuration that suggested commands will load declares a variable. The answer
     /// is yes if this process has not loaded a configuration that applies to them.
     fn may_declare(&self, variable: &str) -> bool {
+        // `declared` maps each loaded configuration's directory to the `--var` names it declares.
         let mut loaded = self.global.declared.iter();
         let applicable = match self.global.config {
-            // If the user named a configuration, keyhost has searched for no other.
+            // With a named configuration, keyhost searches for no other, so the entry is that one.
             Some(_) => loaded.next_back(),
             // The nearest one above is the last match, as a directory sorts before those below it.
             None => loaded.rfind(|(directory, _)| self.run_directory().starts_with(directory)),
