@@ -3,12 +3,12 @@
 //! A team key has two parts: a `key_provider "team"` block in the configuration, and the *key
 //! file*, which holds a secret that is encrypted for each member. `init` adds what is missing:
 //!
-//! - If this directory's configuration has the block, it leaves that unchanged, and creates the key
-//!   file. It does the same if the block is a parent's, and its key file is missing.
-//! - If this directory's configuration encrypts no states, it extends that with the block.
-//! - Otherwise, if this directory has no configuration, it writes one that overrides any parent's.
+//! - This directory's configuration has the block: create the key file.
+//! - It has no block, and encrypts no states: add the block, and create the key file.
+//! - This directory has none, and a parent's block lacks its key file: create only that file.
+//! - This directory has none, in any other case: write one that overrides any parent's.
 //!
-//! It also writes the *guard* file, which makes `tofu` fail when it runs without keyhost.
+//! Except in the third case, it also writes the *guard*, which makes `tofu` fail without keyhost.
 //!
 //! `convert` is for a configuration that already has another key, which becomes the fallback.
 //!
@@ -77,9 +77,9 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
         && TeamKey::is_configured(providers)
     {
         let key = TeamKey::find(providers, team.key.as_ref())?;
-        // Use the configured team key if the configuration is this directory's own, or if the key
-        // file is missing. Otherwise the key is inherited, and this directory gets a new one below.
-        if own.exists() || !key.path().exists() {
+        // If a parent's team key is complete, this directory gets a new one below instead.
+        let is_complete_in_parent = !own.exists() && key.path().exists();
+        if !is_complete_in_parent {
             let report = create_configured(global, &key, &keys, command)?;
             return files::print(advice::current().complete(&report));
         }
@@ -88,11 +88,11 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
     // If `--config` names a directory, `found` is that directory, and `own` is the file in it.
     let inherited = (found != own && found.is_file()).then_some(found.as_path());
     let report = configure_directory(global, &own, inherited, &keys, command)?;
+    // The suggested commands `cd` to the module beside `own`, where `tofu` has to run.
     files::print(advice::current().beside(&own).complete(&report))
 }
 
-/// Gives the configuration `own` a new team key, which takes over from that of the `inherited`
-/// configuration. Returns a report.
+/// Gives `own` a new team key in place of the `inherited` configuration's key. Returns a report.
 fn configure_directory(
     global: &Global,
     own: &Path,
@@ -118,28 +118,27 @@ fn configure_directory(
     }
     report += strict.report();
 
-    // `own` has a key by this point, so it applies here instead of any parent's configuration.
-    let used = own;
-    report += &guard::install_chosen(global, own, used, &command.guards)?;
+    // `own` has a key by this point, so it is also the configuration that applies here.
+    report += &guard::install_chosen(global, own, own, &command.guards)?;
     // `--migrate-from parent` can use only a parent that keyhost's search finds.
     if let Some(parent) = inherited.map(files::shown) {
         report += &format!(
             "\nIf states here already have the key of {parent}, run this once:\n  keyhost rekey --migrate-from parent\n"
         );
     }
-    report += &next_steps(global, own, used)?;
+    report += &next_steps(global, own, own)?;
     Ok(report)
 }
 
-/// Creates the file of a team key that the configuration already has.
+/// Creates the file of a team key that this directory's configuration, or a parent's, already has.
 fn create_configured(
     global: &Global,
     key: &TeamKey<'_>,
     keys: &NewKeys,
     command: &TeamInit,
 ) -> anyhow::Result<String> {
-    // If variables or the workspace choose the file, a missing one is expected for each new
-    // environment. Otherwise, states may already depend on a file that was lost.
+    // A key `varies` if variables or the workspace choose its file, so each new environment lacks
+    // one. Otherwise, states may already depend on a file that was lost.
     let may_be_lost = !key.path().exists() && !key.varies();
     let own = own_config(global);
 
@@ -201,7 +200,7 @@ fn write_config(
     Ok(report + &format!("wrote {}: commit it\n", files::shown(path)) + &report_ignored(path))
 }
 
-/// The members are those that can be taken from the old key's providers, and the `arguments`.
+/// Replaces the key with a team key, whose members are the old key's readers and the `arguments`.
 pub(super) fn convert(global: &Global, arguments: &[PathBuf]) -> anyhow::Result<()> {
     let config = global.load_config_without_state()?;
     let path = global.config_path();
@@ -258,6 +257,7 @@ Once that is merged, move the states to the team key:
 Until you then remove the fallback, it still accepts states from outside the team:
   keyhost team retire --remove-fallbacks
 ";
+    // The suggested `rekey` must cover every state that this configuration encrypts.
     files::print(advice::current().covering(&path, None).complete(&report))
 }
 
