@@ -1,8 +1,8 @@
 //! OpenTofu's types, which of them convert to which, and the common type of several.
 //!
-//! The rules are those of go-cty's `convert` package, including its irregularities, because another
-//! type can give another value. The comments name the Go functions, and `tests/expressions`
-//! compares the results with `tofu console`.
+//! To *unify* types is to find the common one: `true ? 1 : "a"` gives `"1"`. The rules are those of
+//! go-cty's `convert` package, irregularities included, because another type can give another
+//! value. Comments name its functions, and `tests/expressions` compares with `tofu console`.
 //! <https://github.com/zclconf/go-cty/blob/main/docs/convert.md>
 //!
 //! A *collection* is a list, set or map, whose elements have one type. A *structure* is a tuple or
@@ -41,7 +41,6 @@ pub(crate) enum Type {
     Object(Shared<Fields<Self>>),
 }
 
-/// A collection whose elements all have one type.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Collection {
     List,
@@ -86,8 +85,7 @@ impl Type {
         matches!(self, Self::Collection(collection, _) if *collection == wanted)
     }
 
-    /// The collection that this type is, or most resembles: a list for a tuple, a map for an
-    /// object.
+    /// The collection that this type is or resembles: a list for a tuple, a map for an object.
     pub(crate) fn family(&self) -> Option<Collection> {
         match self {
             Self::Collection(collection, _) => Some(*collection),
@@ -219,6 +217,7 @@ fn common_element(collection: Collection, parts: &[Type], wanted: &Type) -> Resu
             .map(|part| part.converted(target))
             .collect::<Result<Vec<_>>>()
     };
+    // Where `wanted` has an `Any`, each part keeps its own type, so the results may still differ.
     let parts = convert(parts, wanted)?;
     let common = unify(&parts)?;
     let mut parts = convert(&parts, &common)?;
@@ -245,8 +244,7 @@ fn common_element(collection: Collection, parts: &[Type], wanted: &Type) -> Resu
     Ok(parts.pop().unwrap_or(Type::Any))
 }
 
-/// The type to which OpenTofu converts values that must have the same type, as in cty's `unify`. An
-/// empty `types` is an error there too.
+/// The common type, as in cty's `unify`. An empty `types` is an error there too.
 pub(crate) fn unify(types: &[Type]) -> Result<Type> {
     for kind in types {
         spend(kind.size().bytes)?;
@@ -258,6 +256,7 @@ pub(crate) fn unify(types: &[Type]) -> Result<Type> {
         return Ok(only.clone());
     }
 
+    // A tuple and an object have no common type, even beside `Any`, to which both convert.
     let has = |test: fn(&Type) -> bool| types.iter().any(test);
     if has(|kind| matches!(kind, Type::Tuple(_))) && has(|kind| matches!(kind, Type::Object(_))) {
         return Err(INCONSISTENT.into());
@@ -284,13 +283,13 @@ pub(crate) fn unify(types: &[Type]) -> Result<Type> {
                     return Ok(common);
                 }
             }
-            // Here too cty gets `Any`, but for a mixture it accepts only a list or map as the
-            // result. So the general rule applies.
+            // For example, a list, a tuple and a bare `null`. cty accepts only a list or map for a
+            // mixture, and not `Any`, so the general rule applies.
             (true, true) => {}
         }
     }
 
-    // Otherwise, the result is the best of the given types to which all the others convert.
+    // The general rule: take the given type of the lowest rank to which all the others convert.
     types.sort_by_key(|kind| (kind.rank(), kind.element().map(|element| element.rank())));
     types
         .iter()
@@ -340,7 +339,8 @@ fn unify_alike(family: Collection, types: &[Type]) -> Result<Type> {
 }
 
 /// Unifies types as a collection of the common type of all their parts (`unifyCollectionTypes`,
-/// `unifyTupleTypesToList`, `unifyObjectTypesToMap`). Each type must convert to that collection.
+/// `unifyTupleTypesToList`, `unifyObjectTypesToMap`). The parts are checked against that type only
+/// if it is concrete or plain `Any`, and not if it is, for example, `list(any)`.
 fn unify_as_collection(family: Collection, types: &[Type]) -> Result<Type> {
     let all_parts: Vec<_> = types.iter().flat_map(Type::parts).collect();
     let element = unify(&all_parts)?;
