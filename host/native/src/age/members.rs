@@ -1,4 +1,14 @@
 //! The age and SSH members of a team key. Each has its own age file with the team's secret.
+//!
+//! A [`Key`] encrypts the secret for one member. [`PrivateKeys`] tries the user's keys on the
+//! members' files. Only [`PrivateKeys::unwrap_secret`] yields the secret. `fit`, `any_fits` and
+//! `belong_to_member` tell whether the user is a member, and may do so without decrypting.
+//!
+//! An age file has a *stanza* for each recipient, which holds the encrypted *file key*. An SSH
+//! stanza also has a *tag*, a short hash of the public key, which shows whose it is.
+//!
+//! A private key's `Prompt` says when using it asks the user for something: `Never`, `ForTag` (an
+//! encrypted SSH key, only for a stanza with its tag) or `Unknown` (a plugin, at any time).
 
 use std::cell::{Cell, RefCell};
 use std::path::{Path, PathBuf};
@@ -139,6 +149,7 @@ pub struct PrivateKeys(Identities);
 impl PrivateKeys {
     /// Finds the keys as the `age` provider does, given its `identity` and `identity_file`.
     pub fn of_user(value: Option<Secret>, file: Option<PathBuf>) -> Self {
+        // The `age` provider's advice on becoming a recipient does not apply to a team key.
         Self(Identities::of_user(value, file).without_advice())
     }
 
@@ -153,6 +164,9 @@ impl PrivateKeys {
         prompter: &Arc<dyn Prompter>,
     ) -> Result<Secret> {
         let files = Files::parse(files)?;
+
+        // Without `may_prompt`, `find` runs no command and unlocks no file of keys. A plugin or an
+        // encrypted SSH key prompts only when it is used, so the closure has to skip those.
         self.0.find(&files.tags, may_prompt, prompter, |key| {
             if may_prompt || key.prompt == Prompt::Never {
                 files.decrypt(key)
@@ -179,6 +193,7 @@ impl PrivateKeys {
             .find(&files.tags, false, &default_prompter(), |key| {
                 match &key.prompt {
                     Prompt::Never => Ok(files.decrypt(key)?.map(drop)),
+                    // Decrypting would ask for a passphrase, and the tag already shows a match.
                     Prompt::ForTag(tag) if files.tags.contains(tag) => Ok(Ok(())),
                     _ => Err(DecryptError::NoMatchingKeys),
                 }
@@ -193,7 +208,7 @@ impl PrivateKeys {
     #[doc(hidden)]
     pub fn any_fits(&self, files: &[&[u8]], prompter: &Arc<dyn Prompter>) -> Result<bool> {
         let files = Files::parse(files)?;
-        let has_failed = Cell::new(false);
+        let may_have_matched = Cell::new(false);
         let found = self.0.find(&files.tags, true, prompter, |key| {
             if matches!(&key.prompt, Prompt::ForTag(tag) if files.tags.contains(tag)) {
                 return Ok(Ok(()));
@@ -201,18 +216,24 @@ impl PrivateKeys {
 
             let attempt = files.decrypt(key).map(|secret| secret.map(drop));
             if !matches!(attempt, Err(DecryptError::NoMatchingKeys)) {
-                has_failed.set(true);
+                may_have_matched.set(true);
             }
             attempt
         });
 
+        // "No" must be certain. It is not if a key failed for another reason than a mismatch, or if
+        // one that could match was never read.
         match found {
-            Err(error) if has_failed.get() || self.0.has_unread_key(&files.tags) => Err(error),
-            found => Ok(found.is_ok()),
+            Ok(()) => Ok(true),
+            Err(error) if may_have_matched.get() || self.0.has_unread_key(&files.tags) => {
+                Err(error)
+            }
+            Err(_) => Ok(false),
         }
     }
 
-    /// Like [`PrivateKeys::fit`], but the public half of an SSH key is enough.
+    /// Like [`PrivateKeys::fit`], but the public half of an SSH key is enough, as when the private
+    /// key is in ssh-agent. Such a user cannot decrypt, but must not be advised to join the team.
     pub fn belong_to_member(&self, files: &[&[u8]]) -> bool {
         self.fit(files)
             || Files::parse(files).is_ok_and(|files| self.0.lacks_private_key(&files.tags))
@@ -252,6 +273,9 @@ impl Files {
         })
     }
 
+    /// Gets a file key from the stanzas, then finds the file that it opens. An outer error means
+    /// that this key failed, and [`Identities::find`] tries the next. The inner result ends the
+    /// search.
     fn decrypt(&self, key: &PrivateKey) -> Attempt<Secret> {
         let file_key = key
             .identity
