@@ -1,4 +1,16 @@
 //! Tokens from `azure_identity`, with the endpoints and scopes of Azure's clouds.
+//!
+//! A token request needs three things:
+//!
+//! - The login [`Method`]: an application, a managed identity or the Azure CLI.
+//! - The *scope*, which names the service that the token is for. A vault at `my.vault.azure.net`
+//!   needs `https://vault.azure.net/.default`.
+//! - For an application, the *authority*: the URL of Microsoft Entra ID, which issues the token. It
+//!   comes from `metadata_host`, `AZURE_AUTHORITY_HOST`, `environment` or the vault's cloud, in
+//!   that order.
+//!
+//! Each cloud in [`CLOUDS`] has its own domain and authority. Any other is a *custom cloud*, for
+//! which the user sets `metadata_host`.
 
 use std::iter::successors;
 use std::sync::Arc;
@@ -79,7 +91,7 @@ impl Credentials {
         let client = Client::builder()
             .timeout(REQUEST_TIMEOUT)
             // Retry 404 and 410, which the instance metadata service sends while it is being
-            // updated.
+            // updated. All other requests for a token share this client.
             .retry_if(|response| {
                 matches!(response.status, StatusCode::NOT_FOUND | StatusCode::GONE)
             });
@@ -116,6 +128,7 @@ impl Credentials {
                 client_id,
                 endpoint,
             } => {
+                // `azure_identity` itself sends `IDENTITY_HEADER`. The transport only redacts it.
                 let transport = Transport {
                     client: self.client.clone(),
                     secret: variable("IDENTITY_HEADER").map(Secret::from),
@@ -141,6 +154,7 @@ impl Credentials {
         }
     }
 
+    /// Logs in with a client secret or an OIDC ID token, which the transport redacts.
     fn application(
         &self,
         tenant: &str,
@@ -183,6 +197,7 @@ impl Credentials {
         Ok(credential.map_err(explain)?)
     }
 
+    /// Gets an OIDC ID token from `oidc_request_url`, which GitHub Actions supplies, for example.
     fn request_id_token(&self, mut url: Url, bearer: &Secret) -> Result<Secret> {
         if !url.query_pairs().any(|(name, _)| name == "audience") {
             url.query_pairs_mut()
@@ -243,16 +258,20 @@ fn explain(error: azure_core::Error) -> Error {
 }
 
 struct Cloud {
+    /// The values of `environment` that select this cloud.
     names: &'static [&'static str],
     authority: &'static str,
     /// The parent of the `vault` and `managedhsm` domains.
     domain: &'static str,
+    /// The audience to request for an OIDC ID token, unless its URL names one.
     oidc_audience: &'static str,
 }
 
+/// Where to ask for a token, and for which service.
 struct Environment {
     scope: String,
     oidc_audience: &'static str,
+    /// Applies only without a `metadata_host`.
     authority: String,
     metadata_host: Option<String>,
 }
@@ -266,26 +285,30 @@ impl Environment {
             .to_ascii_lowercase();
         let metadata_host = inputs.text("metadata_host");
 
-        let hosting = CLOUDS
+        let vault_cloud = CLOUDS
             .iter()
             .find(|cloud| host.ends_with(&format!(".{}", cloud.domain)));
-        let cloud = match inputs.text("environment") {
+        // `metadata_host` takes precedence over `environment`, which is then not looked up.
+        let login_cloud = match inputs.text("environment") {
             Some(name) if metadata_host.is_none() => named(&name)?,
-            _ => hosting.unwrap_or(&CLOUDS[0]),
+            _ => vault_cloud.unwrap_or(&CLOUDS[0]),
         };
 
-        let domain = hosting.unwrap_or(cloud).domain;
+        // The token is for the vault, so the scope follows the vault's cloud if that is known.
+        let domain = vault_cloud.unwrap_or(login_cloud).domain;
+        let is_custom_cloud = vault_cloud.is_none() && metadata_host.is_some();
         let resource = match host.split_once('.') {
-            Some((_, parent)) if hosting.is_none() && metadata_host.is_some() => parent.to_owned(),
+            // `CLOUDS` has no domain for it, so `my.vault.example.com` gives `vault.example.com`.
+            Some((_, parent)) if is_custom_cloud => parent.to_owned(),
             _ if host.contains(".managedhsm.") => format!("managedhsm.{domain}"),
             _ => format!("vault.{domain}"),
         };
 
         Ok(Self {
             scope: format!("https://{resource}/.default"),
-            oidc_audience: cloud.oidc_audience,
+            oidc_audience: login_cloud.oidc_audience,
             authority: variable("AZURE_AUTHORITY_HOST")
-                .unwrap_or_else(|| cloud.authority.to_owned()),
+                .unwrap_or_else(|| login_cloud.authority.to_owned()),
             metadata_host,
         })
     }
