@@ -1,4 +1,14 @@
 //! WASI for language runtimes that require it, without access to the machine.
+//!
+//! A guest gets clocks, random numbers, and output that goes to the log. A real clock would let it
+//! time what the host does with secrets, so its clocks depend on the call's [`Connectivity`]:
+//!
+//! - `Isolated`: it cannot make HTTP requests, and gets no real time.
+//! - `Online`: it gets real time, which it needs to sign requests, and could ask its server for.
+//! - `Offline`: a test withholds the requests of a call that is normally online. No real time.
+//!
+//! Without real time, the monotonic clock is *virtual*: only the guest's own readings and waits
+//! advance it. An hour's sleep returns at once, and the clock then shows an hour more.
 
 mod clocks;
 mod output;
@@ -56,7 +66,8 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
     replace_waits(linker)
 }
 
-/// The interface whose waiting functions are replaced, as wasmtime-wasi names it.
+/// The interface whose waiting functions are replaced, as wasmtime-wasi names it. The version must
+/// follow wasmtime-wasi's. The test `an_hour_of_sleep_takes_no_time` covers the replacement.
 const MONOTONIC_CLOCK: &str = "wasi:clocks/monotonic-clock@0.2.12";
 
 /// Makes waits follow the guest's monotonic clock, which may be virtual. By polling wasmtime's own
@@ -74,6 +85,8 @@ fn replace_waits(linker: &mut Linker<State>) -> wasmtime::Result<()> {
     Ok(())
 }
 
+/// Starts a wait, whose nanoseconds `duration_from` computes from the current time. A virtual clock
+/// jumps to the end of the wait, so the real timer gets a duration of zero.
 fn wait(
     state: &mut State,
     duration_from: impl FnOnce(u64) -> u64,
@@ -101,6 +114,7 @@ pub(crate) struct RestrictedWasi {
 
 impl RestrictedWasi {
     pub(crate) fn new(meter: &Meter, sandbox: &Sandbox) -> Self {
+        // `Output` takes its capacity from this error, and returns the error when it is full.
         let output = Output::new(meter.exceeded_without_value(Limit::Log));
 
         // The builder denies access by default, and this context inherits nothing from the process
@@ -134,27 +148,30 @@ impl RestrictedWasi {
     }
 }
 
-/// Gives the guest real clocks only if it is online. Returns its monotonic clock.
+/// Gives the guest its wall clock and its monotonic clock, and returns the latter.
 fn set_clocks(context: &mut WasiCtxBuilder, sandbox: &Sandbox) -> MonotonicClock {
+    // An observer can simulate a service or an outage. Even an online guest then skips its waits.
     let observer = sandbox.observer.as_ref();
     let simulated_time = observer.and_then(|observer| observer.simulated_time());
     let skips_waits =
         simulated_time.is_some() || observer.is_some_and(|observer| observer.is_down());
 
-    let is_online = sandbox.connectivity == Connectivity::Online;
-    let clock = MonotonicClock::new(is_online && !skips_waits);
+    let is_real = sandbox.connectivity == Connectivity::Online && !skips_waits;
+    let clock = MonotonicClock::new(is_real);
     context.monotonic_clock(clock.clone());
 
-    if sandbox.connectivity == Connectivity::Offline {
-        context.wall_clock(StoppedClock::PLAUSIBLE);
-    } else if !is_online {
-        context.wall_clock(StoppedClock::EPOCH);
-    } else if skips_waits {
-        context.wall_clock(SkippingClock {
+    match sandbox.connectivity {
+        Connectivity::Isolated => context.wall_clock(StoppedClock::EPOCH),
+        // This guest normally has a real clock, and may subtract from its time.
+        Connectivity::Offline => context.wall_clock(StoppedClock::PLAUSIBLE),
+        // The real or simulated time, plus the skipped waits.
+        Connectivity::Online if skips_waits => context.wall_clock(SkippingClock {
             monotonic: clock.clone(),
             simulated_time,
-        });
-    }
+        }),
+        // The builder's default is the real clock.
+        Connectivity::Online => context,
+    };
 
     clock
 }
