@@ -8,7 +8,8 @@
 //! 2. That resolves to a [`Unit`], which is one state and the configuration that protects it.
 //! 3. The configuration is a [`Loaded`]: a `keyhost.hcl`, evaluated for one [`Variant`]. A variant
 //!    is the file's *identity* (its resolved path), a workspace and a location's variables.
-//! 4. Each `Loaded` has a [`Session`], which caches its keys.
+//! 4. Each `Loaded` has a [`Session`], which caches its keys. [`Agent::encryption_key`] gets the
+//!    key for new data from it, and [`Agent::stored_key`] the key for existing data.
 
 pub(super) mod difference;
 pub(super) mod invocation;
@@ -87,9 +88,9 @@ pub struct Agent {
     pub(crate) watches: Watches,
     pub(super) running: Running,
     pub(super) was_used: AtomicBool,
-    /// The configurations for which the agent has already warned that a file has changed.
+    /// The configurations for which the server has already warned that a file has changed.
     pub(super) outdated: Mutex<BTreeSet<PathBuf>>,
-    /// The backends for which `tofu` has reported that they have no workspaces.
+    /// The runner's cache of the backends for which `tofu` has reported that they lack workspaces.
     pub(crate) without_workspaces: Mutex<BTreeSet<BackendType>>,
     /// The warnings about the choice of a key, in order.
     key_warnings: Mutex<Vec<Message>>,
@@ -109,17 +110,12 @@ impl Agent {
         let loader = Loader::new(&lookup, &options.path, inputs, context)?;
         let resolver = Resolver::new(lookup, loader);
 
-        let root = Arc::new(new_session(
-            &options,
-            &resolver,
-            &resolver.loader.root,
-            None,
-        ));
+        let loaded = &resolver.loader.root;
+        let root = Arc::new(new_session(&options, &resolver, loaded, None));
+        let sessions = BTreeMap::from([(loaded.variant.clone(), Arc::clone(&root))]);
 
         Ok(Self {
-            sessions: Mutex::new(
-                [(resolver.loader.root.variant.clone(), Arc::clone(&root))].into(),
-            ),
+            sessions: Mutex::new(sessions),
             options,
             resolver,
             root,
@@ -193,12 +189,8 @@ impl Agent {
             return session;
         }
 
-        let session = Arc::new(new_session(
-            &self.options,
-            &self.resolver,
-            loaded,
-            Some(&self.root),
-        ));
+        let session = new_session(&self.options, &self.resolver, loaded, Some(&self.root));
+        let session = Arc::new(session);
         sessions.insert(loaded.variant.clone(), Arc::clone(&session));
         session
     }
@@ -279,8 +271,10 @@ impl Agent {
         let session = self.session(&unit.loaded);
         *lock(&self.named_config) = Some(session.identity().to_owned());
 
+        // Both closures fill the session's cache. An *own* provider is one that this configuration
+        // names, unlike a migration's or one of a related configuration.
         let providers = session.providers();
-        let new_keys = || {
+        let prepare_new_keys = || {
             for name in [TargetName::State, TargetName::Plan] {
                 if let Some(address) = providers.decide(&name)?.writer().own_provider() {
                     self.encryption_key(&session, address)?;
@@ -288,9 +282,9 @@ impl Agent {
             }
             Ok(())
         };
-        // A failure to get the state's key is ignored here, and reported when `tofu` reads the
-        // state.
-        let stored_key = || {
+        // Only a local state can be read before `tofu` runs. A failure to get its key is saved, and
+        // reported when `tofu` reads the state.
+        let prepare_local_key = || {
             let stored = local_metadata(unit)?;
             let decision = providers.decide(&TargetName::State).ok()?;
             decision.own_providers().find_map(|address| {
@@ -298,7 +292,7 @@ impl Agent {
             })
         };
 
-        let (local_key, result) = side_by_side(stored_key, new_keys);
+        let (local_key, result) = side_by_side(prepare_local_key, prepare_new_keys);
         if result.is_ok() {
             unlock_identities(&session, local_key.is_some());
         }
@@ -346,16 +340,19 @@ impl Agent {
         providers.confirmed(address, |address| providers.session_key(address))
     }
 
-    /// Refuses to encrypt with a supplied secret that may be meant for another configuration. A
-    /// value from the environment or the command line reaches every configuration. If those declare
-    /// different sources for the variable, the value is right for at most one of them.
+    /// Refuses to encrypt with a supplied secret that may be meant for another configuration.
+    ///
+    /// Suppose that `dev/` and `prod/` each read `var.passphrase` from a source of their own.
+    /// `KEYHOST_VAR_passphrase` overrides both, but is right for at most one. So the value must
+    /// match this configuration's source or, if that cannot be read, the user must have selected
+    /// this configuration. The session caches the verdict for each variable.
     pub(super) fn check_given_secrets(&self, session: &Session, address: &Address) -> Result<()> {
-        let mut results = lock(&session.given_secrets);
+        let mut verdicts = lock(&session.given_secrets);
         for secret in given_secrets(session.providers(), address)? {
-            let result = results
+            let verdict = verdicts
                 .entry(secret.variable.clone())
                 .or_insert_with(|| self.ambiguous_secret_error(session, &secret));
-            if let Some(error) = result {
+            if let Some(error) = verdict {
                 return Err(error.clone().into());
             }
         }
@@ -482,7 +479,8 @@ impl Agent {
         }
     }
 
-    /// Compares this agent with a client that has the environment `theirs`.
+    /// Compares this agent with a client that has the environment `theirs`. If the client lacks a
+    /// `hidden` variable, that is no difference. A wrong value for one delays the answer.
     pub(crate) fn comparison<'a>(
         &'a self,
         providers: &'a KeyProviders<'a>,

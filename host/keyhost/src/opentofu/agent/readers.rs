@@ -10,7 +10,8 @@
 //! - [`check_rekey`] keeps a rekey from dropping a team member whom the key file does not list.
 //! - [`check_saved_plan`] takes other readers as a sign that a plan belongs to another location.
 //!
-//! A *generation* is one version of a team key's secret. Removing a member starts a new one.
+//! Readers are age recipients, recovery keys and team members. A *generation* is one version of a
+//! team key's secret. Removing a reader or adding a recovery key starts a new one.
 
 use std::path::Path;
 
@@ -77,10 +78,8 @@ pub(crate) fn warn_about_readers(
     }
 
     let suffix = module_suffix(unit);
-    let advice = agent
-        .session(&unit.loaded)
-        .providers()
-        .advice_before_rekey(unit.site.source());
+    let session = agent.session(&unit.loaded);
+    let advice = session.providers().advice_before_rekey(unit.site.source());
     let help = advice.as_deref().unwrap_or(
         "run `keyhost rekey` to apply this now; if it is unexpected, update your checkout first",
     );
@@ -99,8 +98,8 @@ pub(crate) fn warn_about_readers(
     }
 }
 
-/// Refuses a change of readers that `refuse_reader_changes` or a team key forbids. Call it for
-/// every key provider that `tofu` sends `stored` metadata, because any may have the state's.
+/// Refuses a change of readers that `refuse_reader_changes` or a team key forbids. The server calls
+/// this for each request with `stored` metadata: that of the state's method, and its fallbacks.
 pub(crate) fn check_readers(
     agent: &Agent,
     unit: &Unit,
@@ -127,9 +126,8 @@ pub(crate) fn check_readers(
     Ok(())
 }
 
-/// Refuses a rekey that drops a reader without changing the team key's generation. A member who was
-/// added on another branch has the team's secret, so a new data key would only hide that member's
-/// access. [`Readers::unlisted`] is empty if the generations differ.
+/// Refuses a rekey that drops a team's member or recovery key within one generation. A member who
+/// was added on another branch has the team's secret, so the rekey would only hide that access.
 fn check_rekey(stored: &StoredMetadata, new: &StoredMetadata) -> Result<()> {
     match Readers::of(stored).unlisted(&Readers::of(new)).first() {
         Some(reader) => Err(TeamError::UnlistedReader(reader.clone()).into()),
@@ -168,14 +166,13 @@ impl KeyProviders<'_> {
             return Ok(());
         }
 
-        // This process was started by the module's own `encryption` block. If an earlier release
-        // generated that block, it does not say whether `stored` is the plan's or the state's. The
-        // only difference is that a state may have an earlier generation. So the plan file is read:
-        // if its generation is current, that leniency cannot let the plan through.
+        // `stored` may be the plan's or the state's: an `encryption` block that an earlier release
+        // generated does not say which. A state may have an earlier generation, but a plan may not.
+        // So the state's looser rule applies only if the plan file itself meets the stricter one.
+        // Without a team key, there are no generations, and the two rules are the same.
+        let current = Readers::of(new).generation;
         let target = match saved_plan("".as_ref(), &command()) {
-            Some(plan) if Readers::of_envelope(&plan).generation == Readers::of(new).generation => {
-                TargetName::State
-            }
+            Some(plan) if Readers::of_envelope(&plan).generation == current => TargetName::State,
             _ => TargetName::Plan,
         };
         check_saved_plan(self, &target, stored, new)
@@ -195,7 +192,8 @@ pub(crate) fn saved_plan(directory: &Path, command: &CommandLine) -> Option<Enve
     }
 }
 
-/// Whether an `age` block in the provider's chain sets `refuse_reader_changes`, to any value.
+/// Whether an `age` block in the provider's chain sets `refuse_reader_changes`, to any value. A
+/// generated `encryption` block then marks the requests for plans and remote states as exempt.
 pub(crate) fn may_refuse_reader_changes(providers: &KeyProviders<'_>, address: &Address) -> bool {
     !blocks_with_setting(providers, address).is_empty()
 }
@@ -242,7 +240,8 @@ fn blocks_with_setting(providers: &KeyProviders<'_>, address: &Address) -> Vec<A
 ///
 /// `tofu apply` writes to the location where the plan was made, but keyhost chooses the `new` key
 /// for the one that is initialized now. So the plan and its state must both have that key's
-/// readers. `stored` is the metadata of `target`, or `None` if the request has none to compare.
+/// readers. Keys that list no readers, such as two passphrases, look alike here. `stored` is the
+/// metadata of `target`, or `None` if the request has none to compare.
 ///
 /// Call it only if the key can depend on the location, because it requires a `plan` block.
 pub(crate) fn check_saved_plan(
@@ -256,15 +255,14 @@ pub(crate) fn check_saved_plan(
         return Err(UnitError::SavedPlan(cause.to_owned()).into());
     }
 
-    let mut stored = stored.map(Readers::of);
+    let Some(mut stored) = stored.map(Readers::of) else {
+        return Ok(());
+    };
     let new = Readers::of(new);
-    if *target == TargetName::State
-        && let Some(stored) = &mut stored
-    {
-        accept_earlier_generation(providers, stored, &new)?;
+    if *target == TargetName::State {
+        accept_earlier_generation(providers, &mut stored, &new)?;
     }
-
-    if stored.is_some_and(|stored| stored.differs_from(&new)) {
+    if stored.differs_from(&new) {
         let cause = "the plan or its state has other readers";
         return Err(UnitError::SavedPlan(cause.to_owned()).into());
     }

@@ -1,9 +1,11 @@
 //! Hides the agent's inputs from the processes that it serves.
 //!
 //! `tofu`, its providers and its provisioners would otherwise inherit keyhost's passphrases. So
-//! `exec` removes every `KEYHOST_VAR_…`, the `TF_VAR_…` of each sensitive variable, the age
-//! identity and an inherited `TF_ENCRYPTION`. A process that lacks a variable's value could then
-//! silently use a default, which is prevented in two ways:
+//! `exec` removes every `KEYHOST_VAR_…`, the `TF_VAR_…` of each sensitive variable of the
+//! configurations loaded so far, the age identity and an inherited `TF_ENCRYPTION`. The exception
+//! is `shares_environment`, which `--keep-env` and a migration with a module's method turn on.
+//!
+//! A process that lacks a variable's value could silently use a default. Two things prevent that:
 //!
 //! - [`check_hidden`] stops a `tofu` whose module uses a variable of the same name.
 //! - [`enclosing`] tells inner keyhost processes which values they lack.
@@ -62,7 +64,7 @@ fn is_sensitive(configs: &[&Config], variable: &str) -> bool {
         .any(|name| name == variable)
 }
 
-/// The variables whose `TF_VAR_…` value [`Agent::remove_secrets`] removes.
+/// The sensitive variables that have a `TF_VAR_…` here, whether or not the agent hides them.
 pub(super) fn secret_variables(agent: &Agent) -> Vec<String> {
     let loaded = agent.resolver.loader.loaded();
     let configs: Vec<_> = loaded.iter().map(|loaded| &loaded.config).collect();
@@ -86,6 +88,7 @@ pub(crate) fn check_hidden(
     let loaded = agent.resolver.loader.loaded();
     let options = command.assignments();
     let takes_default = |name: &str| {
+        // `get` treats an empty value as unset, although `hidden_variables` lists it.
         let variable = format!("TF_VAR_{name}");
         if agent.environment().get(&variable).is_none() {
             return false;
@@ -97,14 +100,11 @@ pub(crate) fn check_hidden(
 
         // Any configuration that declares the variable can work out where `tofu` gets it from. The
         // origin is `ModuleDefault` for the module's default, and `Default` if no source was found.
-        let origin = loaded.iter().find_map(|one| {
-            one.config
-                .tofu_origin(name, Some(module), theirs.value(&variable), &options)
-        });
-        matches!(
-            origin,
-            Some((Origin::Default | Origin::ModuleDefault(_), _))
-        )
+        let value = theirs.value(&variable);
+        loaded
+            .iter()
+            .find_map(|one| one.config.tofu_origin(name, Some(module), value, &options))
+            .is_some_and(|(origin, _)| matches!(origin, Origin::Default | Origin::ModuleDefault(_)))
     };
 
     let is_unread = command.why_inexact().is_some() && command.arguments().is_empty();
@@ -173,8 +173,8 @@ pub(crate) fn enclosing(agent: &Agent) -> Enclosing {
             continue;
         }
 
-        // Not every client has the variables files, so a winning one is not inherited. But `tofu`
-        // starts keyhost with the same `--var-file` options, so a losing one can reach a client.
+        // A keyhost that `tofu` starts gets the same `--var-file` options, but other clients may
+        // not. So a winning file counts as withheld, and a losing file as reaching the client.
         let may_reach_client = |rank| rank == Rank::File || is_inherited(&name, rank);
         let runner_up = sources
             .into_iter()

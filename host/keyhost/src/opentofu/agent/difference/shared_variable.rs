@@ -1,9 +1,13 @@
 //! Reports a key variable whose value keyhost cannot simply compare with `tofu`'s.
 //!
-//! A *shared* variable selects the key, is not secret, and is declared by the module too. Suppose
-//! that `var.env` is one. With `keyhost --var env=prod`, the value is `Given` to keyhost alone and
-//! wins, although `tofu` may have `dev`. And `tofu taint` usually gets no variables, so it does not
-//! show which value the user plans with: that value is not *known*.
+//! A *shared* variable selects the key, is not secret, and is declared by the module too. If
+//! keyhost and `tofu` have different values for one, the state may get the wrong key.
+//! [`Comparison::differences`] covers the plain case. This file covers two others:
+//!
+//! - keyhost's value is `Given` to keyhost alone, as by `keyhost --var env=prod`. It wins, although
+//!   `tofu` may have `dev`.
+//! - `tofu`'s value is not *known*: `tofu taint`, for example, usually gets no variables, so it
+//!   does not show which value the user plans with.
 //!
 //! | keyhost's [`Origin`] | `tofu`'s value | Finding |
 //! |---|---|---|
@@ -11,9 +15,9 @@
 //! | `Given` | Is not known | [`SharedVariable::unchecked_value`] |
 //! | `Default` | Is not known | [`SharedVariable::unchecked_default`] |
 //!
-//! Each finding is `None` unless it applies, and one variable can have several. A value that is not
-//! `Given` and differs is left to [`Comparison::differences`]. `server::key_check` decides whether
-//! a finding warns or refuses.
+//! One variable can have several findings. `server::key_check` makes each a kind of *doubt*, with
+//! its own rule for whether to allow the command, warn or refuse. [`Comparison::suspicion`] is a
+//! further check, for keys that a state cannot confirm.
 
 use keyhost_config::inputs::OWN_PREFIX;
 use keyhost_config::module_values::declares;
@@ -51,6 +55,7 @@ impl SharedVariable<'_> {
 
         let carries_variables = self.tofu.is_run_by_user && command.evaluates_module();
         match self.theirs {
+            // The user has set `TF_VAR_…` or passed `-var`.
             Origin::Named(_) => true,
             Origin::ModuleDefault(_) => carries_variables,
             // The user's other commands may override `terraform.tfvars`. A command that has
@@ -64,8 +69,8 @@ impl SharedVariable<'_> {
         matches!(self.own, Origin::Given(_))
     }
 
-    /// Whether a command such as `rekey` has its value from the environment, and the module's own
-    /// files have another. The variable may still be exported from work on another environment.
+    /// Whether a command such as `rekey` has its value from `TF_VAR_…` or `KEYHOST_VAR_…`, and the
+    /// module's files have another. It may still be exported from work on another environment.
     fn may_be_left_over(&self) -> bool {
         let is_exported = match self.own {
             Origin::Named(_) => true,
@@ -96,13 +101,7 @@ impl SharedVariable<'_> {
             return self.unreadable_arguments();
         }
 
-        let Self {
-            tofu,
-            name,
-            own,
-            theirs,
-            ..
-        } = self;
+        let (name, own, theirs) = (self.name, self.own, &self.theirs);
         let message = message!(
             "keyhost uses var.{name} from {own}, but tofu has another value from {theirs}"
         );
@@ -111,7 +110,7 @@ impl SharedVariable<'_> {
         }
         Some(message.help(format!(
             "drop keyhost's value, and {}; {RENAME}",
-            tofu.advice(name)
+            self.tofu.advice(name)
         )))
     }
 
@@ -136,14 +135,13 @@ impl SharedVariable<'_> {
     /// Reports that a `Given` value cannot be compared, if the command stores data and keyhost may
     /// have misread its arguments, as with shell syntax in `TF_CLI_ARGS`.
     fn unreadable_arguments(&self) -> Option<Message> {
-        let Self {
-            tofu, name, own, ..
-        } = self;
-        let cause = tofu.command.why_inexact()?;
-        if !tofu.command.stores_data() {
+        let command = self.tofu.command;
+        let cause = command.why_inexact()?;
+        if !command.stores_data() {
             return None;
         }
 
+        let (name, own) = (self.name, self.own);
         Some(message!(
             "keyhost uses var.{name} from {own}, and cannot compare it, because {cause}",
             help = "give the module its own keyhost.hcl, with a literal in place of var.{name}; {RENAME}"
@@ -161,7 +159,7 @@ impl SharedVariable<'_> {
             return None;
         }
 
-        // `contradicted_given_value` can have this message too, as another kind of doubt.
+        // `contradicted_given_value` can return the same message, but another rule judges it.
         if tofu.command.why_inexact().is_some() {
             return self.unreadable_arguments();
         }
@@ -194,6 +192,7 @@ impl SharedVariable<'_> {
 }
 
 impl Comparison<'_> {
+    /// The shared variables behind these key providers, except those that keyhost has no value for.
     pub(crate) fn shared_variables<'b>(
         &'b self,
         tofu: Tofu<'b>,
@@ -247,8 +246,8 @@ impl Comparison<'_> {
     /// Why keyhost's value for one of the [`Self::opaque_variables`] is likely to be wrong: `tofu`
     /// is known to have another, or it is a leftover or a default.
     pub(crate) fn suspicion(&self, variable: &SharedVariable<'_>) -> Option<Message> {
-        // Unlike `variable.differs`, this passes over a `Given` value, which the user has chosen,
-        // and counts a command line that keyhost does not understand as a difference.
+        // Unlike `variable.differs`, this counts an unreadable command line as a difference, and
+        // leaves a `Given` value to `contradicted_given_value`.
         let difference = || self.variable_difference(Some(variable.tofu), variable.name);
         if variable.is_known() {
             difference()
