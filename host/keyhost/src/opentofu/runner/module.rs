@@ -7,8 +7,8 @@
 //! - In a [*scratch module*](Scratch), which is temporary and has only the backend settings. This
 //!   is the usual case: it works in a fresh clone, and leaves the checkout unchanged.
 //! - *In place*, in the real module, if a migration uses a `method` that needs the module's files.
-//! - In a *mirror*, a temporary module that links to those files but keeps its own states. It holds
-//!   the temporary copies of a module that otherwise runs in place.
+//! - In a *mirror*, a temporary module that links to those files but keeps its own states. `rekey`
+//!   works on copies of a state there, if the module otherwise runs in place.
 
 mod backend;
 mod first_read;
@@ -66,14 +66,15 @@ pub struct Module<'a> {
     variables: Arc<Variables>,
     /// Why the backend lacks the credentials and options that the user's `tofu init` saved.
     unconfirmed: Option<Message>,
-    /// The workspaces that have turned out to have no state. `None` unless the location is expected
-    /// to have one; see [`workspaces`].
+    /// The workspaces that have turned out to have no state. It is tracked only for a location
+    /// that a `states` block declares, where that may mean a typo; see [`workspaces`].
     empty: Mutex<Option<BTreeSet<String>>>,
     /// The default workspace's state, if `tofu init` has [read](first_read) it.
     first_read: Mutex<Option<Observed>>,
 }
 
-/// Which other states a command covers, seen from one of them.
+/// Which other states a command covers, seen from one of them. The key check of a `rekey` doubts a
+/// variable that has one value for all of them.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Coverage {
     pub(crate) has_other_locations: bool,
@@ -88,8 +89,9 @@ impl<'a> Module<'a> {
 
     /// Opens a location. `keys` says whether `tofu init` may already read the default state.
     ///
-    /// It can start over in two cases: with the saved backend, and without the migration. Each such
-    /// retry gets a new scratch directory, so dropping the first `Module` does not unregister it.
+    /// It starts over with a new `Module` if the *saved backend*, which the user's `tofu init` put
+    /// in `.terraform`, has usable credentials, or if the migration has to be dropped. A retry gets
+    /// a new scratch directory, so dropping the first `Module` does not unregister it.
     pub(crate) fn with_init_keys(
         runner: Runner<'a>,
         location: Location,
@@ -104,8 +106,9 @@ impl<'a> Module<'a> {
             module.confirm_saved_backend()?;
         }
 
-        // A scratch module lacks the credentials that the user's `tofu init` saved. It gets them if
-        // `tofu` accepts them with keyhost's variables, which a new token, say, would prevent.
+        // A scratch module lacks the saved backend's credentials. It gets them only if they are
+        // current: `tofu workspace list` must accept them in the real module, with keyhost's
+        // variables. It refuses if, say, a variable gives the `backend` block a new token.
         if let Some(saved_backend) = module.location.with_saved.take()
             && !module.runs_in_place()
         {
@@ -178,8 +181,7 @@ impl<'a> Module<'a> {
         Ok(module)
     }
 
-    /// A module with the same keys and methods, and an empty local backend in a temporary
-    /// directory.
+    /// A module with the same keys and methods, but an empty local backend, for `rekey`'s copies.
     pub(crate) fn with_temporary_backend(&self) -> Result<Self> {
         let mut site = self.location.site.clone();
         let scratch = if self.runs_in_place() {
@@ -262,11 +264,8 @@ impl<'a> Module<'a> {
     /// such as the workspace. The command was then about to use another state, so its result means
     /// nothing.
     fn take_refusals(&self, directory: &Path, workspace: &str) -> Result<Refusals> {
-        let refusals = self
-            .runner
-            .agent()
-            .journal
-            .take_refusals(directory, workspace);
+        let journal = &self.runner.agent().journal;
+        let refusals = journal.take_refusals(directory, workspace);
         let Some(overridden) = &refusals.overridden else {
             return Ok(refusals);
         };
@@ -359,9 +358,9 @@ impl<'a> Module<'a> {
         self.scoped_command(workspace, encryption.clone(), Scope::State, arguments)
     }
 
-    /// Prepares a `tofu` command for a workspace, with keys for the targets in `scope`. That limit
-    /// does not apply if `tofu` reads the real module's files, because they can refer to any
-    /// target.
+    /// Prepares a `tofu` command for a workspace, with keys for the targets in `scope`. The real
+    /// module's files can refer to any target, so with them `encryption` keeps its own scope, by
+    /// default [`Scope::Everything`].
     ///
     /// Any operand in `arguments` must follow an option, such as `-no-color`. The first option
     /// marks the end of the subcommand, where `-var-file` is inserted.
@@ -407,6 +406,7 @@ impl<'a> Module<'a> {
             directory: directory.into(),
             data_directory: data_directory.into(),
             workspace: workspace.to_owned(),
+            // Without a state, the agent accepts any workspace.
             has_state: encryption.scope != Scope::Backend,
             // A scratch module's `init` that can read the state must not install the resource
             // providers that it names. With `Scope::Backend`, it cannot read their names.
@@ -438,13 +438,12 @@ impl Drop for Module<'_> {
     }
 }
 
-/// Whether the migration's method refers to variables or files that a scratch module lacks.
+/// Whether a scratch module would lack the migration's method: either the module's own files
+/// declare it, or `TF_ENCRYPTION` does, and refers to the module's variables or local values.
 fn migration_needs_module(runner: &Runner<'_>, module: &Path) -> bool {
     let Some(OtherMethod::Module(address)) = runner.migration.method() else {
         return false;
     };
-    Outline::read(module, &Inputs::default())
-        .methods
-        .contains(address)
-        || encryption_needs_module(&runner.agent().environment().inputs())
+    let own_methods = Outline::read(module, &Inputs::default()).methods;
+    own_methods.contains(address) || encryption_needs_module(&runner.agent().environment().inputs())
 }

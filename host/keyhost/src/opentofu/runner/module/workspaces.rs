@@ -1,18 +1,15 @@
 //! Lists a location's workspaces, and notices a declared location that has no state.
 //!
 //! A mistyped location in a `states` block looks like an empty one, so `rekey` would miss the real
-//! state. keyhost reports that as a [`Gap`]: evidence that it may have missed a state. A command
-//! takes three steps to find it:
+//! state. keyhost reports that as a [`Gap`]: evidence that it may have missed a state. A *wildcard*
+//! is one such mistake: in `key=*/app.tfstate`, the `*` is an ordinary character, not a pattern.
+//! A command finds these gaps in this order:
 //!
 //! 1. [`Module::list_workspaces`] starts tracking, unless the list itself shows a state.
-//! 2. [`Module::note_empty`] records each workspace that turns out to have no state.
-//! 3. [`Module::take_empty_gap`] returns the gap once all the
-//!    [`Module::workspaces_showing_location`] are recorded.
-//!
-//! A *wildcard* is a `*` in a declared setting, as in `key=*/app.tfstate`. The user probably meant
-//! a pattern, but it is an ordinary character there, and stays in the location's name. If it
-//! affects no listed workspace, step 3 finds nothing, so [`Module::wildcard_gap`] reports it after
-//! step 1.
+//! 2. [`Module::wildcard_gap`] reports a wildcard that affects no listed workspace.
+//! 3. [`Module::note_empty`] records each workspace that turns out to have no state.
+//! 4. The command passes [`Module::workspaces_showing_location`] to [`Module::take_empty_gap`],
+//!    which returns the gap once all of them are recorded.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -54,7 +51,8 @@ impl Module<'_> {
         Ok(names)
     }
 
-    /// Like [`Module::workspaces`], but returns the gap of an incomplete list or an absent state.
+    /// Like [`Module::workspaces`], but returns the gap: either a denied listing, or the one that
+    /// the search for states left in `location.gap`, such as a local state that the checkout lacks.
     pub(crate) fn list_workspaces(&self) -> Result<(Vec<String>, Option<Gap>)> {
         let default = vec![workspace::DEFAULT.to_owned()];
         let local_directory = self.location.site.backend.workspace_directory();
@@ -85,21 +83,17 @@ impl Module<'_> {
             }
         }
 
-        // If the bucket cannot be listed, the user has to declare the workspaces. There is room for
-        // one gap, so this one replaces any that the location has.
-        let gap = if list.is_denied && self.location.workspaces.is_empty() {
-            Some(Gap::new(
-                self.location.site.source(),
-                Sign::UnlistedWorkspaces,
-            ))
-        } else {
-            self.location.gap.clone()
-        };
-        Ok((names, gap))
+        // If the bucket cannot be listed, the user has to declare the workspaces, and keyhost takes
+        // that list as complete. There is room for one gap, so this one replaces the location's.
+        if list.is_denied && self.location.workspaces.is_empty() {
+            let gap = Gap::new(self.location.site.source(), Sign::UnlistedWorkspaces);
+            return Ok((names, Some(gap)));
+        }
+        Ok((names, self.location.gap.clone()))
     }
 
     /// Turns on [`Self::note_empty`] for a declared location, which should have a state. A missing
-    /// local state has a gap of its own, so it is tracked only if a wildcard explains it.
+    /// local state is in `location.gap`, so it is tracked only if a wildcard explains it.
     fn track_empty_workspaces(&self) {
         let location = &self.location;
         let is_declared_remote = location.is_declared && !location.site.backend.is_local();
@@ -152,6 +146,7 @@ impl Module<'_> {
         Some(Gap::new(self.location.site.source(), sign))
     }
 
+    /// Whether the backend shows more than the default workspace, and so is not hiding its states.
     pub(super) fn lists_other_workspaces(&self) -> Result<bool> {
         let listed = self.ask_for_workspaces()?;
         Ok(listed.is_some_and(|list| list.names.len() > 1))
@@ -187,6 +182,7 @@ impl Module<'_> {
 
         let names = messages::workspaces(&String::from_utf8_lossy(&list.stdout));
         if !list.succeeded || names.is_empty() {
+            // The cause may be that keyhost could not use the credentials that `tofu init` saved.
             self.warn_if_unconfirmed();
             return Err(list.error("tofu failed to list the workspaces").into());
         }
