@@ -3,12 +3,11 @@
 //! The suite cannot ask a real service whether two requests return the same key, so it compares the
 //! requests. Equal ones do. For those that differ, the checks ask narrower questions:
 //!
-//! - After a user edits a block, does only the route change
-//!   ([`ObservedRequest::has_path_and_body_of`])?
-//! - Does a KMS get back the values of its wrap response ([`ObservedRequest::has`])?
-//! - Does a new release still send each value ([`ObservedRequest::is_segment_kept_by`], `has`), and
-//!   nothing new ([`ObservedRequest::part_added_by`])? A release may follow a change of the
-//!   service's API, so a value may move, for example from the URL into a field.
+//! - After an edit of a block, do only the host and headers change (`has_path_and_body_of`)?
+//! - Does a KMS get back the values of its wrap response (`has`)?
+//! - Does a new release keep each value (`is_segment_kept_by`, `has`) and add none
+//!   (`part_added_by`)? A value may move with the service's API, as from `/v1/prod/decrypt` to
+//!   `/v2/decrypt` with the field `"key": "prod"`. `suites/upgrade/requests.rs` has the rules.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -20,7 +19,7 @@ use serde_json::Value;
 /// The size above which only a digest of a part of an HTTP request is kept, in bytes.
 const LONGEST_PART: usize = 1 << 10;
 
-/// The number of parts after which further HTTP requests are ignored.
+/// The number of parts after which further HTTP requests are ignored, and so never compared.
 const MAXIMUM_PARTS: usize = 128;
 
 /// Where a request has a value, other than in its URL.
@@ -32,8 +31,7 @@ pub(crate) enum PartName {
     Header(String),
     /// The body of a network component's request.
     Body,
-    /// The key that the host requires the unwrap response to name. It is the only part that is not
-    /// sent.
+    /// The key that the host requires the unwrap response to name. Only this part is not sent.
     ExpectedKeyId,
 }
 
@@ -57,16 +55,19 @@ pub(crate) struct ObservedRequest {
     pub(crate) url: String,
     /// The values outside the URL, as text.
     pub(crate) parts: Vec<(PartName, String)>,
-    /// The values that a KMS component took from the metadata.
+    /// The values that a KMS component took from the metadata, such as a key version. The upgrade
+    /// check never takes one for a constant of the API.
     pub(crate) stored: Vec<String>,
     /// The parts that come from the metadata and are sent as JSON numbers. Their text alone would
     /// not tell `3` from `"3"`.
     pub(crate) integers: BTreeSet<PartName>,
     /// The fields of the same block's wrap request, by name.
     pub(crate) wrap_fields: Vec<(String, String)>,
-    /// The encoding and the field in which a KMS returns the key, in words.
+    /// The encoding and the field in which a KMS returns the key, in words. The upgrade check
+    /// compares this text between two releases, and shows it if it differs. It is never stored.
     pub(crate) key_in_response: String,
-    /// Whether a digest stands for a long URL or part of a network component's request.
+    /// Whether a digest stands for a long URL or part of a network component's request. A value
+    /// that is not found may then have been sent all the same.
     pub(crate) is_abridged: bool,
 }
 
@@ -193,32 +194,27 @@ impl ObservedRequest {
     }
 
     /// The first part that `new` adds to this request, and that may make existing data unreadable.
-    /// A service may bind a ciphertext to any field, as it does to associated data.
+    /// A service may bind a ciphertext to any field, as it does to associated data. Another part,
+    /// such as a header, counts only if `new` starts to wrap keys with its value. A network
+    /// component has neither fields nor a wrap request, so for it the result is always `None`.
     pub(crate) fn part_added_by<'a>(&self, new: &'a Self) -> Option<&'a PartName> {
-        for (name, value) in &new.parts {
+        let added = new.parts.iter().find(|(name, value)| {
             let is_new_name = self.parts.iter().all(|(own, _)| own != name);
-            if !is_new_name || value.is_empty() {
-                continue;
-            }
-
-            // Any other part, such as a header, counts only if new keys are wrapped with its value
-            // and the old ones were not.
-            let may_bind_ciphertext = matches!(name, PartName::Field(_))
-                || (new.wraps_with(value) && !self.wraps_with(value));
+            let is_newly_wrapped = new.wraps_with(value) && !self.wraps_with(value);
+            let may_bind_ciphertext = matches!(name, PartName::Field(_)) || is_newly_wrapped;
             // A value that is sent no more often than before has only moved or been renamed.
-            if may_bind_ciphertext && new.times_sent(value) > self.times_sent(value) {
-                return Some(name);
-            }
-        }
-        None
+            let is_new_value = !value.is_empty() && new.times_sent(value) > self.times_sent(value);
+
+            is_new_name && may_bind_ciphertext && is_new_value
+        });
+        added.map(|(name, _)| name)
     }
 
     fn wraps_with(&self, value: &str) -> bool {
         self.wrap_fields.iter().any(|(_, sent)| sent == value)
     }
 
-    /// Counts the places that [`Self::has`] searches, except the expected key ID, which is not
-    /// sent.
+    /// How often a value is in the URL or is a whole part, other than the unsent expected key ID.
     fn times_sent(&self, value: &str) -> usize {
         let in_parts = self
             .parts
