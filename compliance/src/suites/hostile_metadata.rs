@@ -1,4 +1,14 @@
-//! Checks the component against mutations of its valid metadata, as an attacker could write them.
+//! Checks that a key provider survives hostile metadata. Metadata is stored unencrypted, so an
+//! attacker can change it, for example from `{"iterations":600000}` to `{"iterations":-1}`. The
+//! component may return a key, reject the metadata or hit a limit, but not fail in another way.
+//!
+//! The inputs run once, in three steps, and both checks judge the same results:
+//!
+//! 1. [`valid_metadata`] collects metadata that the component must read.
+//! 2. [`try_formats`] puts *boundary values*, a fixed list of extreme and mistyped ones, into the
+//!    fields of each *format*. Formats differ in their fields, or in a *tag*: a small value that
+//!    may name a version or an algorithm.
+//! 3. Random mutations of all the valid metadata make up the requested number of inputs.
 
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -61,6 +71,7 @@ fn check(
         .get_or_init(|| run_inputs(context))
         .as_ref()
         .map_err(Clone::clone)?;
+    // A timeout can also leave no results, but the runner then reports the timeout instead.
     if results.is_empty() {
         return not_applicable("the provider stores no metadata");
     }
@@ -75,11 +86,10 @@ fn check(
     completed(wrong, format!("{} inputs, seed {seed}", results.len()))
 }
 
-/// Tries the fields of each format with the boundary values, as far as [`MAXIMUM_FOR_FORMATS`]
-/// allows, and then random mutations of all valid metadata.
 fn run_inputs(context: &Context<'_>) -> Result<Vec<HostileResult>, Skip> {
+    // Skip if the provider cannot even make a key. The `provide` suite reports that.
     context.request_new_key()?;
-    let sources = sources(context);
+    let sources = valid_metadata(context);
     let mut results = try_formats(context, &sources);
 
     let missing = context.options.hostile_inputs.saturating_sub(results.len());
@@ -92,19 +102,22 @@ fn run_inputs(context: &Context<'_>) -> Result<Vec<HostileResult>, Skip> {
     Ok(results)
 }
 
-/// Tries the boundary values in one metadata of each format.
+/// Tries the boundary values in one metadata of each format, up to [`MAXIMUM_FOR_FORMATS`]. The
+/// first of `sources` counts as the current format, because newly written metadata comes first.
 fn try_formats(context: &Context<'_>, sources: &[(Settings, String)]) -> Vec<HostileResult> {
+    let has_tags = true;
     let mut seen = BTreeSet::new();
     let formats: Vec<_> = sources
         .iter()
-        .filter(|(_, metadata)| seen.insert(shape(metadata, true)))
+        .filter(|(_, metadata)| seen.insert(shape(metadata, has_tags)))
         .collect();
 
     let mut results = Vec::new();
     let mut is_cut = false;
     for (index, (settings, metadata)) in formats.iter().enumerate() {
         let mutator = Mutator::new(context.options.seed, metadata);
-        // The top-level fields of the current format do not count towards the maximum.
+        // The current format gets all variants of the whole document and of its top-level fields
+        // (`inputs(0)` adds no random ones). They do not count towards the maximum.
         let top_level = if index == 0 {
             results.extend(feed(context, settings, mutator.inputs(0)));
             None
@@ -112,6 +125,7 @@ fn try_formats(context: &Context<'_>, sources: &[(Settings, String)]) -> Vec<Hos
             Some(mutator.field_inputs())
         };
 
+        // The inner variants change a nested field, or damage a string.
         let mut inputs = inner_variants(metadata).chain(top_level.into_iter().flatten());
         let share = inputs.by_ref().take(MAXIMUM_FOR_FORMATS / formats.len());
         results.extend(feed(context, settings, share));
@@ -135,6 +149,8 @@ fn feed(
     mut inputs: impl Iterator<Item = String>,
 ) -> Vec<HostileResult> {
     let run = |text: String| {
+        // `decide` asks how the key is derived, without deriving it. `rejects_metadata` accepts
+        // invalid-metadata, and a plain failure after the service has responded with 4xx.
         let decide = || match context.subject.decide(settings, Some(&text)) {
             Err(failure) if !context.rejects_metadata(&failure) => Err(failure),
             _ => Ok(()),
@@ -168,17 +184,19 @@ fn feed(
     results
 }
 
-/// Valid metadata with its block: that of every valid case, and of the generated blocks that write
-/// other fields.
-fn sources(context: &Context<'_>) -> Vec<(Settings, String)> {
+/// Valid metadata, each with the settings that read it: newly written metadata, that of the case
+/// file, and that of each generated block that writes other fields. A block whose key is too weak
+/// is left out, because the host would not encrypt with it.
+fn valid_metadata(context: &Context<'_>) -> Vec<(Settings, String)> {
+    let fields = |metadata: &str| shape(metadata, false);
     let mut sources = context.stored_metadata();
-    let mut seen: BTreeSet<_> = sources.iter().map(|(_, text)| shape(text, false)).collect();
+    let mut seen: BTreeSet<_> = sources.iter().map(|(_, text)| fields(text)).collect();
 
     if let Some(Generated { probe, blocks, .. }) = Generated::of(context) {
         for trial in blocks.trials() {
             if let Some(written) = trial.strong_key()
                 && let Some(metadata) = &written.metadata
-                && seen.insert(shape(metadata, false))
+                && seen.insert(fields(metadata))
                 && let Ok(settings) = trial.block.settings(probe.descriptor)
             {
                 sources.push((settings, metadata.clone()));

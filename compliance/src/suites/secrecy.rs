@@ -280,21 +280,19 @@ fn list_calls(context: &Context<'_>, settings: &Settings) -> Result<Vec<(String,
 }
 
 impl Call {
-    /// The failures of the service to try, for a call that usually sends this many `requests`.
+    /// The failures of the service to try, for a call that usually sends this many `requests`. In
+    /// each, the service fails from one request on, with a rejection (401 or 403) or an outage.
     fn failures(&self, context: &Context<'_>, requests: u64) -> Vec<Interruption> {
+        // `variations` runs only once, and keeps its results.
         let varied = variations::results(context);
+        // It only notes a secret that may be an ordinary word. `find_leak` can tell the two apart.
         let is_unclear = varied.in_results.has_unclear_match || varied.in_log.has_unclear_match;
 
-        let outages = if !context.service.is_simulated() {
-            // The user's server, the mock, responds. The case file then needs no examples, so
-            // `variations` may have tried nothing.
+        let kinds = if !context.service.is_simulated() {
+            // With the user's server, the mock, there may be no examples for `variations` to try.
             [&REJECTIONS[..], &OUTAGES].concat()
         } else if is_unclear || !varied.covers_main_block {
-            // There are two reasons to try the outages here. `variations` only notes a secret that
-            // may be an ordinary word, but it is a leak if the main block shows it during an
-            // outage. And if `variations` did not finish the main block, the outages are the first
-            // to be missing, because it tries them last. The rejections (401 and 403) are not
-            // repeated.
+            // `variations` tries the outages last, so an unfinished run lacks those first.
             OUTAGES.to_vec()
         } else {
             // `variations` has tried every failure with an example of the main block.
@@ -304,10 +302,10 @@ impl Call {
         match self {
             // Fail either all of `open`, or everything after it. A failure within `open` could
             // leave a lease on the mock.
-            Self::Lease => Interruption::at(&outages, 0)
-                .chain(Interruption::at(&outages, requests))
+            Self::Lease => Interruption::at(&kinds, 0)
+                .chain(Interruption::at(&kinds, requests))
                 .collect(),
-            _ => Interruption::all(&outages, requests).collect(),
+            _ => Interruption::all(&kinds, requests).collect(),
         }
     }
 
@@ -320,9 +318,9 @@ impl Call {
         channel: Channel,
     ) -> String {
         let settings = with_random_secrets(0, settings);
-        let outages = [&REJECTIONS[..], &OUTAGES].concat();
+        let kinds = [&REJECTIONS[..], &OUTAGES].concat();
         context
-            .until_timeout(Interruption::at(&outages, 0))
+            .until_timeout(Interruption::at(&kinds, 0))
             .flat_map(|failure| {
                 self.observe(context, &settings, channel, failure.losing_requests())
                     .output
@@ -342,8 +340,8 @@ impl Call {
         }
     }
 
-    /// Makes the call once. The component always gets the same random bytes, so that its salts and
-    /// IDs do not differ between runs.
+    /// Makes the call once. Salts and IDs must not differ between runs, so the component gets fixed
+    /// random bytes: always in `decide`, and on request for a lease.
     fn observe(
         &self,
         context: &Context<'_>,
@@ -405,13 +403,14 @@ struct Observation {
     succeeded: bool,
     /// How many requests the call sent. For a lease, these are only the ones of `open`.
     requests: u64,
-    /// The records in the component's storage. They are compared between runs but not searched for
-    /// secrets: the host encrypts them, so they may hold a secret that the component fetched.
+    /// The component's stored records, without their values if those may hold its secrets. They are
+    /// compared between runs but not searched: the host encrypts them, so a fetched secret is safe.
     records: Vec<(String, Vec<u8>)>,
 }
 
 impl Observation {
-    /// Records the call that has just returned, and returns whether it succeeded.
+    /// Records the call that has just returned, and returns whether it succeeded. The secrets,
+    /// credentials and log are those of this thread's last call only.
     fn record(
         &mut self,
         context: &Context<'_>,
@@ -544,6 +543,7 @@ impl Observation {
             .find(|(_, value)| public.is_leak(&value.to_string(), secret));
         Some(match output {
             Some((name, _)) if channel == Channel::Results => leak::in_output(name),
+            // This is still a finding, but its text advises a random value for the secret.
             _ if leak::resembles_word(secret) => leak::word_note("output that"),
             _ => "output that contains a secret".to_owned(),
         })

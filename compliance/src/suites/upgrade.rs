@@ -76,7 +76,8 @@ fn compare_keys(previous: &Previous<'_>, context: &Context<'_>) -> CheckResult {
     let old = &previous.context;
     let samples = samples::compare_samples(old, context);
 
-    // A caller of the library may supply its own `Subject`, for which there is no probe.
+    // A caller of the library may supply its own `Subject`. That has no probe, so neither
+    // configured nor generated blocks can run.
     if !context.has_own_sandbox() {
         let Compared { findings, count } = samples?;
         if count == 0 {
@@ -184,7 +185,7 @@ struct Releases<'a> {
 
 impl<'a> Releases<'a> {
     fn new(old_context: &Context<'_>, old: &'a Probe<'a>, new: &'a Probe<'a>) -> Self {
-        // The context generates its blocks only once.
+        // `Tolerance` takes the URL segments that all generated blocks share for API constants.
         let generated = Generated::of(old_context);
         let sample = if old.uses_network()
             && let Ok((_, first)) = old_context.request_new_key()
@@ -230,8 +231,8 @@ impl<'a> Releases<'a> {
         Some((request(self.old)?, request(self.new)?))
     }
 
-    /// Describes a value of the block that the new release edits inside an accepted part of its
-    /// request, which `tolerance` does not look into.
+    /// Describes a value of the block that the new release alters before it sends it, as from
+    /// `Prod` to `prod`. `tolerance` misses that in a part, such as the body, that it has accepted.
     fn edited_value(&self, block: &TrialBlock) -> Option<String> {
         let main = self.accepted_block.as_ref()?;
 
@@ -244,9 +245,9 @@ impl<'a> Releases<'a> {
                 let Some(Value::String(value)) = block.value(attribute) else {
                     return false;
                 };
-                requests::edits_value(main_value.unwrap_or_default(), value, |value| {
-                    self.sample_requests(&block.with(attribute, Some(&value.into())))
-                })
+                let requests_with =
+                    |value: &str| self.sample_requests(&block.with(attribute, Some(&value.into())));
+                requests::edits_value(main_value.unwrap_or_default(), value, requests_with)
             })?;
         Some(format!(
             "the request changes the value of `{}`",
@@ -284,8 +285,8 @@ impl<'a> Releases<'a> {
         }
 
         let comparison = match (&written.key, self.new.read(block, metadata)) {
-            // This comes before the test for equality, which ignores how the host is to read the
-            // key from a KMS's response.
+            // This comes first: equal requests still give another key if the host reads it from
+            // another field of the response. Only a KMS component names such a field.
             (KeySource::Request(old), Ok(KeySource::Request(new)))
                 if self.old.is_kms()
                     && self.new.is_kms()
@@ -313,11 +314,10 @@ impl<'a> Releases<'a> {
 
         // The upgrade is not to blame if the old release cannot recover the key under this block
         // either. keyhost never encrypts with a key that its own block does not recover.
-        let is_lost = matches!(comparison, Comparison::Lost(_));
-        if is_lost && self.old.read(block, metadata).ok().as_ref() != Some(&written.key) {
-            Comparison::Same
-        } else {
-            comparison
+        let old_recovers = || self.old.read(block, metadata).ok().as_ref() == Some(&written.key);
+        match comparison {
+            Comparison::Lost(_) if !old_recovers() => Comparison::Same,
+            other => other,
         }
     }
 
@@ -429,6 +429,7 @@ impl<'a> Releases<'a> {
             count += 1;
         }
 
+        // The closure tries smaller blocks. If none of them fails, the original failure stays.
         let mut examples = generated.smallest_failures(failures, |block| {
             let response = self.old.run(block).ok()?;
             match self.compare(block, &self.old_data(block, response.written.as_ref())?) {
@@ -482,12 +483,12 @@ impl<'a> Releases<'a> {
 
     /// What the old release writes for each generated block, for a few blocks with salts that an
     /// encoding may damage, and for variants of a KMS's wrap response.
-    /// `None` is kept, because [`Self::old_data`] may still have data for that block.
     fn old_keys<'b>(&self, generated: &'b Generated<'_>) -> Vec<(&'b TrialBlock, Option<Written>)> {
         let budget = Budget::new(self.old, EXTRA_BUDGET);
         let mut keys = Vec::new();
         for (trial, response) in generated.blocks.working() {
-            // A key that is too weak to encrypt protects no data.
+            // A key that is too weak to encrypt protects no data. A network component writes no key
+            // offline, so its blocks stay, with `None`, and `old_data` supplies the sample.
             let is_weak = response.written.is_some() && trial.strong_key().is_none();
             if !is_weak {
                 keys.push((&trial.block, trial.strong_key().cloned()));
@@ -579,7 +580,6 @@ fn note_first_differences(
 ) {
     let mut noted_rejection = false;
     let mut noted_move = false;
-
     for (block, comparison) in results {
         match comparison {
             Comparison::Rejected(reason) if !noted_rejection => {

@@ -7,10 +7,10 @@
 //!
 //! 1. [`without_effect`] drops each attribute whose effect is shown in any way, or that the case
 //!    file declares in `no_effect`.
-//! 2. A remaining attribute is only a note if the search did not finish it, or if it belongs to a
-//!    network key provider. For any other, [`doubt`] looks for a reason why the component may still
-//!    be correct. A version 2 case file fails either way, for lack of the declaration. Version 1
-//!    has no declarations, so it gets only a note if there is such a reason, and fails otherwise.
+//! 2. [`check`] judges the rest. An unfinished search or a network key provider (one that sends its
+//!    own requests, unlike a KMS component) gets a note. Otherwise [`doubt`] seeks a reason why the
+//!    component may still be correct. Without one, the attribute fails. With one,
+//!    `apply_declarations` demands `no_effect`, or only notes it for a version 1 case file.
 
 use std::sync::atomic::Ordering;
 
@@ -100,9 +100,13 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
         let share = budget.share(idle.len() - position);
         let doubt = doubt(generated, &share, varied);
 
-        // No doubt counts for a KMS component, because the suite sees all of its requests.
-        if varied.attribute.required && (doubt.is_none() || probe.is_kms()) {
-            forbid_excusing_as_gap(context);
+        // With `Harness::allowing_gaps`, a failure here is only a warning, because another case
+        // might show the effect. No case excuses a required attribute that is certainly ignored.
+        // The suite sees all requests of a KMS component, so it is certain even with a doubt.
+        let is_certain = doubt.is_none() || probe.is_kms();
+        if varied.attribute.required && is_certain {
+            let flag = &context.recorded.ignores_required_attribute;
+            flag.store(true, Ordering::Relaxed);
         }
 
         if let Some(doubt) = doubt {
@@ -125,13 +129,6 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
 
     findings.extend(generated.apply_declarations(declarable));
     completed_cases(findings, tested.len(), "attributes")
-}
-
-/// If the case file may not be the author's, the harness turns this check's failure into a warning,
-/// because another case might show the effect. This keeps it a failure.
-fn forbid_excusing_as_gap(context: &Context<'_>) {
-    let flag = &context.recorded.ignores_required_attribute;
-    flag.store(true, Ordering::Relaxed);
 }
 
 /// The attributes to test. `generated/values` reports one that has no second value.
@@ -192,8 +189,8 @@ fn is_shown_or_declared(generated: &Generated<'_>, varied: &VariedAttribute<'_>)
         return true;
     }
 
-    // `generated/changed-block` may have seen the attribute change how stored data is read, or
-    // change a new key once the mock has responded.
+    // `generated/changed-block` may have seen an edit give another key or request for stored data,
+    // or change a new key once the mock has responded. Even a harmful effect is an effect.
     let changes = changes_of_blocks(generated);
     if changes.has_reading_problem(name) || changes.effective_with_mock.contains(name) {
         return true;
@@ -240,7 +237,8 @@ fn send_requests(context: &Context<'_>, settings: &Settings) {
             let _ = subject.decide(settings, None);
         }
         Kind::EphemeralResource => {
-            if let Ok(resource) = subject.ephemeral(settings, false) {
+            let is_seeded = false;
+            if let Ok(resource) = subject.ephemeral(settings, is_seeded) {
                 let _ = resource.open();
             }
         }
@@ -305,7 +303,8 @@ fn is_proved_by_case(
 }
 
 /// Why an attribute without a visible effect may still be correct. `None` if it is simply ignored.
-/// The first reason that applies is the one that the author sees.
+/// The author sees the first reason that applies. If `budget` runs out, the searches are
+/// incomplete, which is itself the last reason.
 fn doubt(
     generated: &Generated<'_>,
     budget: &Budget<'_>,
@@ -405,6 +404,7 @@ fn changes_reading(
     varied: &VariedAttribute<'_>,
 ) -> bool {
     let Generated { context, probe, .. } = generated;
+    // Only a key that the host would encrypt with leaves stored metadata.
     let written = varied.original.strong_key();
     let Some(own) = written.and_then(|written| written.metadata.as_deref()) else {
         return false;

@@ -1,12 +1,13 @@
 //! Checks that a network key provider still reads its data after an attribute is edited.
 //!
-//! Such a provider fetches a secret from a service, and derives its key from that. Offline, it
-//! stops at its first request. So this module lets its requests reach the *mock*, the user's test
-//! server. It writes data under the case file's *main block*, edits one attribute at a time, and
-//! reads the data under each edited block that the mock accepts. The results go into [`Changes`]:
+//! Such a provider derives its key from a service's secret. Offline, it stops at its first request,
+//! so here its requests reach the *mock*, the user's test server. This module writes data under the
+//! case file's *main block*, edits one attribute at a time, and reads the data under each edited
+//! block that the mock accepts. It compares *recipes*, the steps by which the host would derive a
+//! key, and puts the results into [`Changes`]:
 //!
-//! - `wrong_parameters`: the data is read with the edited block's cost, hash or length. This always
-//!   fails the component.
+//! - `wrong_parameters`: the read takes its cost, hash or length from the edited block, as when a
+//!   user raises `iterations` and old data no longer decrypts. This always fails the component.
 //! - `other_key_with_mock`: the read gives another key, or none. This is only a note, because the
 //!   edit may name another secret of the service, or a KDF may run inside the component.
 //! - `accepted_by_mock`: whether every accepted value reads the same key. If so, the attribute need
@@ -62,18 +63,18 @@ impl<'a> MainData<'a> {
         let probe = generated.probe.with_mock(generated.context.hosted?)?;
         let block = &generated.main.block;
 
+        // The first key only shows whether new keys repeat.
         let first = new_key(&probe, block)?;
         let written = new_key(&probe, block)?;
         let recovered = probe.read(block, written.metadata.as_deref()).ok()?;
-        let is_repeatable = has_same_recipe(&first.key, &written.key);
 
         Some(Self {
             generated,
             probe,
             block,
+            is_repeatable: has_same_recipe(&first.key, &written.key),
             written,
             recovered,
-            is_repeatable,
         })
     }
 
@@ -105,8 +106,8 @@ impl<'a> MainData<'a> {
     /// harmless. Another key is not reported here, because the secret has changed too.
     fn try_other_identities(&self, attribute: &Attribute, changes: &mut Changes) {
         for block in self.other_identities(attribute).take(MAXIMUM_VALUES) {
-            // This result serves to excuse the attribute's offline edits. Those have the same
-            // deadline, and mark the attribute as unfinished if they are left out.
+            // This result only excuses what the parent module finds when it edits the attribute
+            // without the mock. It has the same deadline, and marks unfinished attributes itself.
             if !self.probe.is_past_deadline() && new_key(&self.probe, block).is_some() {
                 let read = self.probe.read(block, self.written.metadata.as_deref());
                 self.record_reading(attribute, &read, changes);
@@ -166,14 +167,14 @@ impl<'a> MainData<'a> {
         let read = self.probe.read(after, edit.metadata);
         self.record_reading(attribute, &read, changes);
 
-        let is_lost = read
+        let has_wrong_parameters = read
             .as_ref()
             .is_ok_and(|read| takes_parameter_from_block(attribute, &edit, read));
-        // An earlier value may already have a note. One is enough, but a loss replaces it.
-        if !is_lost && changes.has_reading_problem(name) {
+        // An earlier value may already have a note. Only `wrong_parameters` replaces that.
+        if !has_wrong_parameters && changes.has_reading_problem(name) {
             return;
         }
-        // A read that still gives the same key is no loss, whatever its recipe.
+        // A read that still gives the same key is no problem, whatever its recipe.
         let Some(problem) = edit.reading_problem(&read) else {
             return;
         };
@@ -185,7 +186,7 @@ impl<'a> MainData<'a> {
 
         let actual = format!("{} {UNREADABLE}: {problem}", edit.describe(attribute));
         let finding = self.generated.finding(after, EXPECTED, actual);
-        if is_lost {
+        if has_wrong_parameters {
             changes.other_key_with_mock.remove(name);
             changes.wrong_parameters.insert(name.clone(), finding);
         } else {
@@ -198,8 +199,8 @@ fn new_key(probe: &Probe<'_>, block: &TrialBlock) -> Option<Written> {
     probe.run(block).ok()?.written
 }
 
-/// Whether two keys have the same derivation steps and secrets. If they do not, `==` may go on to
-/// derive both keys and compare their bytes, which is slow.
+/// Whether the host derives both keys with the same steps and secrets. A key that a service returns
+/// has no recipe. Unlike `==`, this never derives the keys to compare their bytes, which is slow.
 fn has_same_recipe(key: &KeySource, other: &KeySource) -> bool {
     match (key, other) {
         (KeySource::Recipe(key), KeySource::Recipe(other)) => {
@@ -215,10 +216,9 @@ fn takes_parameter_from_block(attribute: &Attribute, edit: &Edit<'_>, read: &Key
         return false;
     };
 
-    // The edit may name another secret of the service, which may come with its own length or cost.
-    // So the block is certainly the source only if a parameter changes from the attribute's old
-    // value to its new one. Only parameters at the same position in both lists are compared, even
-    // if the recipes have different steps.
+    // The edit may name another secret of the service, with its own length or cost. So the block is
+    // certainly the source only if the parameter at some position follows the attribute, as when
+    // both change from 32 to 16.
     if !key.has_same_secrets(read) {
         let before = edit.before.value(attribute).map(spelling);
         let after = edit.after.value(attribute).map(spelling);
@@ -226,9 +226,9 @@ fn takes_parameter_from_block(attribute: &Attribute, edit: &Edit<'_>, read: &Key
             .any(|(old, new)| old != new && Some(old) == before && Some(new) == after);
     }
 
-    // `differs_in_parameters` means the same labels (HKDF's `info`), but another cost, hash, key
-    // length or salt length. With the `choose_keys` grant, a salt may itself be a label that
-    // selects the key, so the recipes must differ in more than their salts.
+    // An attribute may select another key through a label (HKDF's `info`), so
+    // `differs_in_parameters` needs equal labels. It also counts another salt length, but a
+    // component with the `choose_keys` grant may use its salt as a label. So salts are ignored.
     let without_salts = |recipe: &Recipe| -> Vec<_> {
         recipe
             .outline()
