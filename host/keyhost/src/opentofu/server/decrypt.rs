@@ -338,7 +338,7 @@ fn try_methods(
 }
 
 /// Anyone with a relative's key could forge the data, so a module with a team key or `enforced`
-/// normally admits none without `--migrate-from parent`. [`relatives_among`] has the exact rule.
+/// normally admits none without `--migrate-from parent`. `keys::decision` has the exact rule.
 fn relatives(agent: &Agent, resolved: &ResolvedCall<'_>) -> Relatives {
     let ResolvedCall { call, unit, .. } = resolved;
     let migration = match call.keys {

@@ -103,7 +103,8 @@ impl KeyRequest<'_> {
         agent.check_given_secrets(session, &address)?;
 
         // The module's own `encryption` block must still find its metadata after the write.
-        // `written_keys` has this provider's metadata key first, then those of its copies.
+        // `written_keys` has this provider's metadata key first, then those of its copies. It is
+        // empty if the command writes no state, or migrates it.
         if let Some((own, _)) = written_keys.split_at_checked(1) {
             // Without a server, `Role::Copy` stores no metadata.
             let keys = if self.is_serving { written_keys } else { own };

@@ -135,7 +135,7 @@ fn selects_other_keys(agent: &Agent, loaded: &Arc<Loaded>, caller: &Caller) -> b
 }
 
 /// Whether a configuration needs a variable that the agent has and its clients did not inherit.
-/// Only for a credentials helper does one count that has its own `command` or `file`.
+/// A variable with its own `command` or `file` counts only for a credentials helper.
 fn needs_agent_inputs(agent: &Agent, loaded: &Loaded, is_helper: bool) -> bool {
     let config = &loaded.config;
     let names = enclosing(agent).variables;

@@ -53,6 +53,7 @@ pub struct Retirement<'a> {
     key: &'a TeamKey<'a>,
     lock: Lock,
     draft: Draft,
+    /// The configuration whose fallbacks the caller is going to remove.
     edited: Option<PathBuf>,
     /// Why some states may still need an earlier generation or a fallback.
     blockers: Vec<Message>,

@@ -185,8 +185,8 @@ impl Doubts {
     }
 
     /// Call this for `--migrate-to opentofu`, where `tofu` encrypts with copies of the blocks of
-    /// the module and workspace in which `exec` started. `is_own_copy` says whether that is this
-    /// state.
+    /// the module and workspace in which `exec` started. `is_own_copy` says whether this state
+    /// has the same configuration and inputs.
     pub(super) fn add_export(
         &mut self,
         comparison: &Comparison<'_>,

@@ -10,7 +10,8 @@
 //! `encryption` block reaches [`check_inputs`] through the agent or, if there is none, through
 //! [`KeyProviders::check_inputs_for_tofu`].
 //!
-//! A [`Unit`] is one state, with its module and configuration. Its *location* is its backend.
+//! A [`Unit`] is one state, with its module and configuration. Its *location* is its backend
+//! settings.
 
 use std::slice;
 

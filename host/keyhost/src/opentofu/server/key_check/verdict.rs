@@ -6,7 +6,7 @@
 //! - `Confirms`: the key decrypts the data, another would not, and a write keeps its readers.
 //! - `MerelyDecrypts`: the same, but another key might do too, as with an *opaque* block such as an
 //!   `external` program. In both of these cases, the data *fits* the key.
-//! - `OtherReaders`, `Recovered` (by a recovery identity): a write *may change the readers*.
+//! - `OtherReaders`, `Recovered` (perhaps by a recovery key): a write *may change the readers*.
 //! - `Absent`, `Empty`, `Unreadable`: the data does not vouch for the key.
 //!
 //! The usual verdict is a warning, which the `strict` setting turns into a refusal if the command

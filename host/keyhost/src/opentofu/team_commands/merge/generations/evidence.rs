@@ -8,7 +8,7 @@
 //! So, unless they are all members again, a generation needs one of these reasons to be unknown:
 //!
 //! 1. The numbers show it: it is the removal itself, or all generations with the previous number
-//!    are unknown. Its secret decrypts one of theirs, so holders who knew it would know that one.
+//!    are unknown. Its secret decrypts one of those, so whoever knows it knows that one too.
 //! 2. It is the current generation of a version that has the removal.
 //! 3. Each version that has it has [withheld](Standing::Withheld) it from them.
 //!
