@@ -1,7 +1,7 @@
 //! Builders that aim an [`Advice`] at the module, workspace or team key file of one message.
 //!
-//! For example, `keyhost status` covers many modules. For a message about one, `about` gives
-//! `TF_WORKSPACE=live keyhost exec -- tofu -chdir=app …`, and `covering` gives `keyhost rekey app`.
+//! For example, `keyhost status` covers many modules. For a message about the workspace `live` of
+//! `app`, [`Advice::about`] gives `TF_WORKSPACE=live keyhost exec -- tofu -chdir=app …`.
 //!
 //! Relative paths start in `base`, the working directory, and are adjusted only when printed.
 //! `enter` records a `cd` for every command, which wins over `module` and `options.chdir`.

@@ -5,8 +5,8 @@
 //!
 //! - This directory's configuration has the block: create the key file.
 //! - It has no block, and encrypts no states: add the block, and create the key file.
-//! - This directory has none, and a parent's block lacks its key file: create only that file.
-//! - This directory has none, in any other case: write one that overrides any parent's.
+//! - There is no configuration here, and a parent's block lacks its key file: create that file.
+//! - There is no configuration here, in any other case: write one that overrides any parent's.
 //!
 //! Except in the third case, it also writes the *guard*, which makes `tofu` fail without keyhost.
 //!
