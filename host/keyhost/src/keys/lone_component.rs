@@ -1,4 +1,14 @@
 //! Runs a standalone component with test secrets, for compliance checks.
+//!
+//! A check has no configuration file, so it supplies the block itself, as [`Settings`]. Each call
+//! then has the same steps as in a real run:
+//!
+//! 1. The block's secrets go into a `DerivationGraph`, which records how keys are computed.
+//! 2. The component gets the plain attributes, and a handle for each secret.
+//! 3. It answers with steps for the host to compute, such as "PBKDF2 of the passphrase".
+//!
+//! Any kind of component has `check`. A key provider has `provide`, a credentials helper has `get`,
+//! `token` and `allows`, and an ephemeral resource has `open` and `describe_opening`.
 
 use keyhost_config::reference::Address;
 use keyhost_policy::descriptor::Descriptor;
@@ -22,6 +32,9 @@ use super::key_provider::metadata;
 pub use super::key_provider::graph::derived::DerivedKeys;
 #[doc(hidden)]
 pub use super::key_provider::graph::outline::Outline;
+
+/// What errors call the stored metadata, which has no metadata key here.
+const METADATA_LABEL: &str = "given";
 
 /// A decoded configuration block, including its secrets.
 #[derive(Clone, Debug, Default)]
@@ -70,20 +83,24 @@ impl<'a> LoneComponent<'a> {
         settings: &Settings,
         stored: Option<&str>,
     ) -> Result<Provided, CallError> {
+        // To recover a key, the component needs the decryption keys of the providers that it refers
+        // to. `configured` would give it their encryption keys.
         let mut graph = DerivationGraph::default();
-        let key = match stored {
+        let key_of = match stored {
             None => encryption_key,
             Some(_) => decryption_key,
         };
-        let block = self.block(settings, key, &mut graph)?;
+        let block = self.block(settings, key_of, &mut graph)?;
 
+        // As in a real run, the host checks the metadata and drops duplicate fields first.
         let stored = stored
-            .map(|text| metadata::for_component("given", text, self.component.limits()))
+            .map(|text| metadata::for_component(METADATA_LABEL, text, self.component.limits()))
             .transpose()
             .map_err(|error| guest_error(ErrorKind::InvalidMetadata, error.to_string()))?;
         let is_new = stored.is_none();
         let response = block.provide(self.component, &graph, is_new, stored.as_deref())?;
 
+        // This grant trusts the component to supply its own keys, so none counts as too weak.
         let chooses_keys = self.component.grants().choose_keys;
         let key = graph.add_result(&response.recipe, response.key, &block.keys, chooses_keys);
         Ok(Provided {
@@ -162,8 +179,13 @@ impl<'a> LoneComponent<'a> {
         let mut opened = response.answer;
         let made = response.made;
 
+        // The host adds the secrets that the component saw to the lease's private state. The
+        // description has only the component's own part, and the caller gets the whole lease.
         let lease = opened.lease.clone();
         opened.lease.private = own_state(&lease.private).to_owned();
+
+        // `steps` says how to compute each key, and `texts` each secret string. `concealed` has the
+        // bytes that the component itself turned into secrets.
         let concealed: Vec<_> = made
             .concealed
             .iter()
@@ -176,6 +198,7 @@ impl<'a> LoneComponent<'a> {
         Ok((text, lease))
     }
 
+    /// The component with its block. Only a configuration names a block, so the name is empty.
     fn configured(&self, settings: &Settings) -> Result<Configured, CallError> {
         let address = Address::new(self.component.kind(), &self.descriptor.id, "");
         let mut configured = Configured::new(address, self.component, self.descriptor);
@@ -183,20 +206,23 @@ impl<'a> LoneComponent<'a> {
         Ok(configured)
     }
 
+    /// Adds the block's secrets to `graph`, and the key that `key_of` picks from each pair.
     fn block(
         &self,
         settings: &Settings,
         key_of: fn(&KeyPair) -> Option<&Secret>,
         graph: &mut DerivationGraph,
     ) -> Result<GuestBlock, CallError> {
-        // A test credential has a minimum length too. The suite could not recognize a leak of a short
-        // one, and existing case files expect it to be refused.
+        // A real run lets a `SecretUse::Credential` be short. Here every passphrase has the minimum
+        // length of `KeyMaterial`, because the suite could not recognize a leak of a short one, and
+        // existing case files expect it to be refused.
+        let name_in_messages = str::to_owned;
         let mut keys = block::read_secrets(
             graph,
             self.descriptor,
             &settings.secrets,
             SecretUse::KeyMaterial,
-            str::to_owned,
+            name_in_messages,
         )
         .map_err(|(name, problem)| {
             guest_error(ErrorKind::InvalidConfiguration, format!("{name} {problem}"))

@@ -14,7 +14,8 @@
 //!
 //! [`unwrap`] flattens them into one entry for each provider, and records the layout in a
 //! [`Wrapping`]. To decrypt, follow it with `Wrapping::restore`. To rewrite the file with new
-//! metadata in the same layout, call `Wrapping::with_external` and then `Wrapping::wrap`.
+//! metadata in the same layout, call `Wrapping::with_external` and then `Wrapping::wrap`. They only
+//! keep a copy under `COMMON_KEY`: `tofu` adds it when it writes through the agent.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,9 +30,8 @@ use crate::keys::key_provider::metadata::StoredMetadata;
 /// The version of [`ExternalData`].
 pub(super) const FORMAT_VERSION: u64 = 1;
 
-/// The maximum total size of the keyhost metadata that is parsed from wrappers, in bytes.
-/// It bounds memory use, because small JSON values take many times the memory of their source once
-/// parsed.
+/// The maximum total size of the keyhost metadata that is kept from wrappers, in bytes. It bounds
+/// memory use, because small JSON values take many times the size of their source once parsed.
 const MAXIMUM_WRAPPED_SIZE: usize = 1 << 20;
 
 /// The maximum number of wrappers whose keyhost metadata is parsed.
@@ -183,26 +183,25 @@ impl Wrapping {
         self
     }
 
-    /// Returns `false` if other clients can find the metadata of `provider`, but the agent cannot.
-    /// The file then counts as altered, and needs a rewrite. `agent_key` is the method key of the
-    /// method that decrypted the file.
+    /// Whether the layout lets the agent find the metadata of `provider`. `agent_key` is the method
+    /// key of the method that decrypted the file. If not, the file needs a rewrite. That is when:
     ///
-    /// Whoever can write the file could cause that, by altering only the agent's entry. So can
-    /// renaming the method.
+    /// - `provider` has a bare entry, but the entry at `agent_key` lacks its metadata. Whoever can
+    ///   write the file could thus lock out the agent, while other clients still decrypt.
+    /// - The method was renamed, and the file has no copy under `COMMON_KEY`, or an empty one.
     pub(crate) fn agent_finds_metadata(&self, agent_key: &str, provider: &str) -> bool {
-        let other_clients_find_it = self.bare.contains(provider);
+        let has_bare_entry = self.bare.contains(provider);
         if let Some((_, keys)) = self.keyhost.iter().find(|(key, _)| key == agent_key) {
-            return keys.contains(provider) || !other_clients_find_it;
+            return keys.contains(provider) || !has_bare_entry;
         }
 
         // Something other than keyhost's metadata has taken the place of the agent's entry.
         let is_replaced = self.others.contains(agent_key) || self.bare.contains(agent_key);
-        if is_replaced && other_clients_find_it {
+        if is_replaced && has_bare_entry {
             return false;
         }
 
-        // A file with no method key, as OpenTofu's own providers write, passes. One with another
-        // method's key shows a rename, after which the agent reads the copy under `COMMON_KEY`.
+        // Another method's key shows a rename. A file from OpenTofu's own providers has no such key.
         let was_renamed = self.keyhost.iter().any(|(key, _)| is_method_key(key));
         let has_common_copy = self
             .keyhost
@@ -211,10 +210,10 @@ impl Wrapping {
         !was_renamed || has_common_copy
     }
 
-    /// Returns the entries to store, so that every client finds the new metadata. OpenTofu's
-    /// built-in providers read their entries as they are. A copy of all the metadata, wrapped in
-    /// `external_data`, goes under `agent_key` and under each name that held such a copy before.
-    /// Any other old entry is dropped, unless `metadata` has its key.
+    /// Returns the entries to store, so that every client finds the new `metadata`:
+    ///
+    /// - each provider's own entry, which is bare unless it is an `external` program's;
+    /// - a wrapped copy of them all, under `agent_key` and each name that held such a copy before.
     pub(crate) fn wrap(
         &self,
         mut metadata: StoredMetadata,

@@ -1,7 +1,12 @@
-//! The version of a KMS key: the one that stored metadata needs, and the one that encrypts now.
+//! Finds out whether stored data still needs an older version of a KMS key.
 //!
-//! Both are read from metadata, the second from that of a new key. So a provider only has to record
-//! its version, and the user needs no permission beyond encrypting.
+//! After a KMS rotates its key, data needs the old version until it is rewritten. [`KeyVersion`]
+//! reads that version from the data's metadata, such as `3` from `{"key_version":3}`. There are two
+//! ways to learn the version to compare it with:
+//!
+//! - [`VersionChange`] takes it from the block, if its wrap URL ends in `/versions/N/VERB`.
+//! - [`CurrentVersions`] has the KMS wrap a new key, and reads that key's metadata. So a provider
+//!   only has to record its version, and the user needs no permission beyond encrypting.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, mpsc};
@@ -39,12 +44,15 @@ pub(crate) enum KeyVersion {
 }
 
 impl KeyVersion {
-    /// KMS components store the version in a field, and OpenBao and Vault in the ciphertext's prefix.
-    /// `class` is that of the metadata's block, if the configuration has it.
+    /// Reads the version from the first of `key_version`, a `vault:vN:` prefix of `ciphertext`, and
+    /// `version`. `class` is that of the metadata's block, if the configuration has it.
     pub(crate) fn of(metadata: &str, class: Option<Class>) -> Self {
         let entry: Value = serde_json::from_str(metadata).unwrap_or_default();
         let is_kms = match class {
+            // A KMS component, such as `gcp_kms`.
             Some(Class::Kms) => true,
+            // A provider that runs in the host may use a KMS too, and then stores a wrapped key:
+            // `openbao` in `ciphertext`, and `aws_kms` in `ciphertext_blob`.
             Some(Class::Native) | None => {
                 entry["ciphertext"].is_string() || entry["ciphertext_blob"].is_string()
             }
@@ -80,6 +88,8 @@ impl KeyVersion {
     }
 }
 
+/// The `N` of a ciphertext `vault:vN:…` from OpenBao or Vault. The `openbao` provider encodes that
+/// string again in base64, whereas a KMS component may store it as it is.
 fn transit_version(ciphertext: &str) -> Option<String> {
     let decoded = STANDARD
         .decode(ciphertext)
@@ -96,7 +106,8 @@ pub(crate) struct VersionChange {
 }
 
 impl VersionChange {
-    /// Needs no credentials, and sends no request.
+    /// Only the block of a KMS component has a wrap URL, and the version in it is a number. This
+    /// needs no credentials, and sends no request.
     pub(crate) fn of(
         providers: &KeyProviders<'_>,
         block: &Address,
@@ -114,7 +125,8 @@ impl VersionChange {
     }
 }
 
-/// Why a stored version was not compared with the current one.
+/// Why a stored version was not compared with the current one. `team::versions`, which checks the
+/// providers that are members of a team key, creates the variants up to `OpaqueChanged`.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum Unchecked {
     #[error("it does not record its key version")]
@@ -123,6 +135,7 @@ pub(crate) enum Unchecked {
     Undeclared,
     #[error("the block now has another address or key")]
     Changed,
+    /// An `external` program or a network component, whose master key keyhost cannot identify.
     #[error("keyhost cannot compare this provider's master key")]
     Opaque,
     #[error("its block has changed, which another login can cause too")]
@@ -163,7 +176,8 @@ impl CurrentVersions {
     }
 }
 
-/// The provider of a KMS block, unless using it could prompt the user.
+/// The provider of a KMS block, unless using it could prompt the user. The host sends the requests
+/// of a KMS component, so that is a [`NativeProvider`] too.
 pub(crate) fn silent_provider(
     providers: &KeyProviders<'_>,
     address: &Address,
@@ -179,12 +193,15 @@ pub(crate) fn silent_provider(
         return Err(Unchecked::MayPrompt);
     }
 
+    // This configures the block, so that `configured` finds its provider.
     providers.node(address)?;
     configured()
         .filter(|provider| !provider.inner.may_prompt())
         .ok_or(Unchecked::MayPrompt)
 }
 
+/// Asks for the current version. A provider `has_answered` once it has recovered a key. That shows
+/// that this user can reach the KMS, so the request then needs no [`DEADLINE`].
 fn ask(provider: Arc<NativeProvider>) -> Result<String, Unchecked> {
     if provider.has_answered.load(Ordering::Relaxed) {
         return version_of_new_key(&provider);

@@ -4,7 +4,8 @@
 //! is edited. A recipient who was removed from the block, for example, can read a state until it is
 //! rewritten. So `status` and `state rotate --check` compare the metadata with the configuration:
 //!
-//! - the [`Readers`], including the *generation* of a team key, which is the version of its secret;
+//! - the [`Readers`]: their `age_part` is the recipients of `age` blocks, their `team_part` is a
+//!   team's members and the recovery keys, and their *generation* is the team secret's version;
 //! - the *settings*: the costs of a key derivation, and the version of a KMS key;
 //! - the *contexts*: values that a KMS binds to the wrapped key.
 
@@ -47,10 +48,7 @@ pub(crate) struct Drift {
 
 impl Drift {
     /// Compares stored metadata, without its `external_data` wrappers, with the key provider at
-    /// `address`.
-    ///
-    /// # Errors
-    /// If the provider or the `recovery` block cannot be used.
+    /// `address`. Fails if the provider or the `recovery` block cannot be used.
     pub(crate) fn of(
         providers: &KeyProviders<'_>,
         address: &Address,
@@ -77,7 +75,7 @@ impl Drift {
         Ok(drift)
     }
 
-    /// Compares only the readers, so `settings` and `contexts` stay empty.
+    /// Compares only the readers, for `StateEncryption::changes_readers`, which has no metadata.
     pub(super) fn of_readers(
         providers: &KeyProviders<'_>,
         address: &Address,
@@ -112,7 +110,9 @@ impl Drift {
         })
     }
 
-    /// Whether a write would change the context, or readers other than a team key's members.
+    /// Whether a write would change a context or the readers. If both sides have a team key, its
+    /// members and recovery keys do not count: an old checkout cannot bring one back unnoticed,
+    /// because the team key refuses a state that is newer than its key file.
     pub(crate) fn changes_access(&self) -> bool {
         let readers = self.stored.changes_outside_team(&self.configured);
         !readers.is_empty() || !self.contexts.is_empty()
@@ -194,7 +194,7 @@ impl KeyProviders<'_> {
             return lines;
         };
 
-        // The current members could already read the data, so none is reported as added.
+        // Current members could already read the data, so none is "added". A new recovery key is.
         let mut could_read = before.clone();
         could_read
             .recipients

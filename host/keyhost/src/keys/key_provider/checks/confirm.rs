@@ -19,8 +19,8 @@
 //! `derives_keys` is true for the first two rows. A *chain* is a provider and those whose keys are
 //! its input.
 //!
-//! A source is first read when a block that uses it is evaluated. `key_secrets` and its variants
-//! list only the secrets that have been read by then, and the given ones.
+//! `key_secrets` and its variants read no source. They list the given secrets, and those that were
+//! read when a block was evaluated, as `providers.chain` does. No other secret is confirmed.
 
 mod verifier;
 
@@ -44,8 +44,8 @@ use crate::keys::key_provider::output::Output;
 use crate::keys::key_provider::provider::WantedKey;
 use verifier::Verifier;
 
-/// Implements [`KeyProviders::confirm`]: confirms now, while the user can still be prompted, the
-/// listed secrets that may encrypt later.
+/// Confirms, while the user can still be prompted, the secrets that have been read or given and may
+/// encrypt later. [`KeyProviders::confirmed`] checks again when it creates a key.
 pub(crate) fn confirm_all(providers: &KeyProviders<'_>) -> Result<()> {
     confirm_store_secrets(providers)?;
     // `key_secrets` includes those of methods. An agent confirms the secrets behind its own keys.
@@ -61,8 +61,8 @@ pub(crate) fn confirm_all(providers: &KeyProviders<'_>) -> Result<()> {
     require_same(providers, &providers.config.method_secrets()?)
 }
 
-/// Confirms the remaining offline providers, such as an ephemeral resource's. Only the `decrypting`
-/// ones themselves are exempt, and not the providers from which they take their input.
+/// Confirms the remaining offline providers, such as an ephemeral resource's, and the inputs of the
+/// `decrypting` ones. If one of those encrypts too, it is confirmed when it creates that key.
 fn confirm_offline_except(
     providers: &KeyProviders<'_>,
     decrypting: &BTreeSet<Address>,
@@ -288,8 +288,8 @@ fn recovers(
 
 /// Reads a secret's source again, and returns the second value if it differs from the first.
 ///
-/// `provider` is the one whose key computes the secret's verifier. With `None`, no verifier is
-/// used, and a stored one is erased.
+/// `provider` is the one whose key computes the secret's verifier. A stored verifier from any other
+/// derivation may allow cheaper guesses of the secret, so it is erased. With `None`, any is.
 fn read_again(
     providers: &KeyProviders<'_>,
     secret: &KeySecret,
@@ -297,9 +297,9 @@ fn read_again(
 ) -> SecondRead {
     let read = || Ok(providers.config.read_again(secret)?.map(Arc::new));
     providers.user.confirm_once(secret, || {
-        // The source is a file, which needs no prompt. A given secret has a source too, which the
-        // given value has overridden.
-        if !secret.is_asked {
+        // A file needs no prompt, so it is always compared, even with a given value.
+        let is_from_file = !secret.is_asked;
+        if is_from_file {
             return read();
         }
 
