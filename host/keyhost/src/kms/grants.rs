@@ -39,14 +39,14 @@ impl BlockGrants {
         component: &KmsComponent,
         all: &[Service],
     ) -> Self {
-        // An older grant may record a `login` that keyhost hides from the component.
+        // An older grant may record a `login`, which keyhost hides. Only that value is replaced.
         let all = component.without_withheld(all);
         let mut own = all.clone();
         own.retain(|grant| may_belong_to(grant, address.name()));
 
         // A grant without a block name may be another block's if it matches that block's requests,
-        // or if those are unknown. If two blocks send the same requests, it is neither's own, but
-        // it still approves those requests through `all`.
+        // or if that block is invalid, so that they are unknown. Such a grant still approves
+        // requests through `all`, but does not let this block's metadata name its master key.
         for other in block::addresses(config, address.kind()).filter(|other| *other != address) {
             if own.iter().all(|grant| grant.block.is_some()) {
                 break;
@@ -76,10 +76,10 @@ impl BlockGrants {
             .into_iter()
             .map(|grant| grant.differences(&required))
             .min_by_key(Vec::len);
-        let names_block = self.all.iter().any(|grant| grant.block == required.block);
+        let is_block_named = self.all.iter().any(|grant| grant.block == required.block);
         Err(match closest {
             Some(names) => format!("the closest `kms` grant differs in {}", names.join(", ")),
-            None if names_block => {
+            None if is_block_named => {
                 "the block has no `kms` grant for its current attributes".to_owned()
             }
             None if self.all.is_empty() => "the component has no `kms` grant".to_owned(),
@@ -89,10 +89,10 @@ impl BlockGrants {
 
     /// The grants under which the block may have written data earlier.
     ///
-    /// If the key's name is variable, as with `terraform.workspace`, a grant for another key is
-    /// assumed to be another workspace's. It is left out, or else one workspace's key could forge
-    /// another's state. Only a name in the request's body is compared here, because the grants'
-    /// wrap fields are what stored metadata may repeat.
+    /// If the wrap body names the key with an attribute that is not a constant, such as
+    /// `terraform.workspace`, a grant for another key is taken for another workspace's. It is left
+    /// out, or else one workspace's key could forge another's state. A key in the URL needs no such
+    /// rule, because a grant approves only its wrap fields for stored metadata.
     pub(super) fn earlier(&self, protocol: &Protocol) -> impl Iterator<Item = &Service> {
         let keys = keys_in_body(&protocol.service);
         let is_variable = self.attributes.has_variable_key(protocol);
@@ -105,8 +105,8 @@ impl BlockGrants {
         })
     }
 
-    /// Lets stored metadata hold the wrap fields of the [`BlockGrants::earlier`] grants. A protocol
-    /// without `approved_values` accepts any value already.
+    /// Lets stored metadata hold the wrap fields of the [`BlockGrants::earlier`] grants. A bundled
+    /// component that restricts stored values itself, such as `azure_vault`, has no list to extend.
     pub(super) fn approve_earlier_values(&self, protocol: &mut Protocol) {
         let earlier = self.earlier(protocol).collect::<Vec<_>>();
         if let Some(values) = &mut protocol.approved_values {
@@ -126,9 +126,8 @@ pub(super) fn is_granted(grants: &[Service], required: &Service) -> bool {
 }
 
 /// The grants that may approve requests of the block that `required` names: those that are bound to
-/// its current attributes or, if there are none, the unbound ones. So while a block has a bound
-/// grant for those attributes, an upgrade cannot move it to the requests of an unbound grant, which
-/// may be another block's.
+/// its current attributes or, if there are none, the unbound ones. An unbound grant may be another
+/// block's, so an upgrade must not move a block from its bound grant to such requests.
 fn eligible<'a>(grants: &'a [Service], required: &Service) -> Vec<&'a Service> {
     let name = required.block.as_deref().unwrap_or_default();
     let for_block = grants

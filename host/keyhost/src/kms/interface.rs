@@ -1,4 +1,11 @@
-//! Calls a KMS component, and converts its results to the host's types.
+//! Hides the differences between the two interfaces that a KMS component may implement.
+//!
+//! [`Current`] is `kms-provider-v2`, and [`First`] adapts the deprecated `kms-provider`. With
+//! either, the component only describes requests, and the host sends them:
+//!
+//! 1. [`Interface::service`] describes the requests that wrap and unwrap a data key.
+//! 2. [`Interface::metadata`] turns the response to a wrap request into the metadata to store.
+//! 3. [`Interface::stored_parts`] turns that metadata into the variable parts of an unwrap request.
 
 mod first;
 
@@ -39,24 +46,26 @@ pub(super) fn of(component: &Component) -> &'static dyn Interface {
     }
 }
 
-/// The calls and rules of `kms-provider-v2`. Only the adapter [`First`] overrides them.
+/// The default methods are the calls and rules of `kms-provider-v2`. Only [`First`] overrides them.
 pub(super) trait Interface {
     /// The authentication schemes that a component may declare.
     fn schemes(&self) -> &'static [Scheme] {
         &Scheme::ALL
     }
 
-    /// The attributes that a component must not declare.
+    /// The host's own attributes, such as `token`. A component that declares one is refused.
     fn reserved_attributes(&self) -> Vec<Attribute> {
         attributes::of(self.schemes())
     }
 
-    /// Removes and returns the declared attributes that belong to the host nevertheless.
+    /// Removes and returns the attributes that a component may declare, but must not see. [`First`]
+    /// does not reserve `login`, so a map of that name would receive the operator's password.
     fn withhold(&self, _declared: &mut Descriptor) -> Vec<Attribute> {
         Vec::new()
     }
 
-    /// The key fields whose names no wrap field may have.
+    /// The known names for the *key field*, which carries the data key, such as `plaintext`. No
+    /// *wrap field*, which is a constant of the wrap request, may have one of them.
     fn key_fields(&self) -> Vec<&'static str> {
         key_field::KNOWN_PAIRS.map(|(request, _)| request).into()
     }
@@ -66,7 +75,9 @@ pub(super) trait Interface {
         fixed::check_description(service, endpoints)
     }
 
-    /// Whether this value of a version field in the wrap request also restricts the stored version.
+    /// Whether stored metadata must repeat this value of a version field in the wrap request. With
+    /// [`First`], it must repeat `"3"`, but not an alias such as `"latest"`. A current component
+    /// fixes a value by listing it in `fixed_unwrap_fields` instead.
     fn fixes_version(&self, _value: &Value) -> bool {
         false
     }
@@ -75,7 +86,8 @@ pub(super) trait Interface {
         component.authentication_schemes()
     }
 
-    /// Describes the service. `scheme` is the first that the component declares.
+    /// Describes the service. Only [`First`] needs the scheme: its components declare exactly one,
+    /// and their descriptions do not name it.
     fn service(
         &self,
         component: &Component,
@@ -112,6 +124,7 @@ pub(super) struct Current;
 
 impl Interface for Current {}
 
+/// Parses a current component's unwrap request, such as `{"fields":{"iv":"AA=="},"version":"3"}`.
 pub(super) fn parse_unwrap(json: &str) -> Result<StoredParts, Error> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]

@@ -1,4 +1,15 @@
 //! A KMS component as a key provider: checks the operator's grant, and explains failures.
+//!
+//! The component only *describes* the requests that wrap and unwrap a data key. The host sends
+//! them, with credentials that the component never sees. [`configure`] builds a block's provider:
+//!
+//! 1. The component turns the block's attributes into a [`Protocol`], the validated description.
+//! 2. A *grant* must approve those requests. That is a copy of the description, which the operator
+//!    writes with `keyhost pin`. A *bundled* component is part of keyhost, so it needs a grant only
+//!    to put the data key into a field that keyhost does not know, and that a service might log.
+//! 3. The attributes that the component does not see configure the credentials and the transport.
+//!
+//! A block keeps its *earlier* grants, so that data under an earlier master key stays readable.
 
 use std::fmt;
 
@@ -29,6 +40,7 @@ const TRAP_HELP: &str = "report this to the component's author; a KMS component 
 struct KmsProvider {
     protocol: Protocol,
     transport: HttpTransport,
+    /// Whether the component is `http_kms`, whose description the operator writes in the block.
     is_described_by_block: bool,
 }
 
@@ -58,6 +70,8 @@ pub(crate) fn provider_type(
     let grants = &config.component(address)?.kms_grants;
     let grants = BlockGrants::new(config, address, &component, grants);
 
+    // These attributes only authenticate, so the host does not count them as selecting a key. One
+    // that the component sees is its own, even if it has a credential's name.
     let credentials = attributes::credential_names(&component.schemes)
         .filter(|name| !component.sees(name))
         .collect();
@@ -77,6 +91,7 @@ pub(crate) fn accepts_earlier_keys(
     loaded: &Loaded,
 ) -> crate::Result<bool> {
     let grants = &config.component(address)?.kms_grants;
+    // A block that uses grants needs one for its current requests, so an earlier one is a second.
     if grants.len() < 2 {
         return Ok(false);
     }
@@ -113,6 +128,8 @@ fn configure(
         grants.approve_earlier_values(&mut protocol);
     }
 
+    // A header that selects a tenant also selects the key. Other components describe such headers,
+    // but `http_kms` has them in the host's `headers` attribute.
     let is_described_by_block = component.is_described_by_block();
     if is_described_by_block {
         protocol
@@ -153,8 +170,8 @@ fn setup_error(error: Error) -> ProviderError {
     }
 }
 
-/// A component builds its URLs and fields from the block, so a wrong attribute can violate their
-/// rules too.
+/// The first four rules concern what a component declares, and how it handles the data key. It
+/// builds its URLs and other fields from the block, so a wrong attribute can violate the rest too.
 fn violation_help(rule: Rule) -> &'static str {
     match rule {
         Rule::Attributes | Rule::Authentication | Rule::DataKey | Rule::KeyField => {
@@ -174,6 +191,8 @@ fn require_grant(
     let Err(cause) = grants.check(protocol) else {
         return Ok(());
     };
+    // A bundled component gets here only with an unknown field for the data key, which a plain
+    // `keyhost pin` would refuse. So the error names `--allow-key-field`.
     if component.is_bundled() {
         return Err(setup_error(review::unconfirmed(protocol, Some(cause))));
     }
@@ -217,15 +236,17 @@ fn host_settings(
 }
 
 impl KmsProvider {
+    /// Explains a failed request, with advice. An unwrap may also try the earlier master keys, and
+    /// `earlier_failures` has a line for each.
     fn failure(
         &self,
         operation: Operation,
         url: &str,
         error: Error,
-        others: &[String],
+        earlier_failures: &[String],
     ) -> ProviderError {
         let is_wrap = operation == Operation::Wrap;
-        let own = if self.is_described_by_block {
+        let http_kms_help = if self.is_described_by_block {
             http_kms::help(&error, is_wrap)
         } else {
             None
@@ -234,7 +255,9 @@ impl KmsProvider {
         let help = match error {
             Error::Configuration(message) => return ProviderError::Configuration(message),
             Error::Metadata(text) => {
-                return ProviderError::Metadata(Message::new(text).or_help(own).to_string());
+                return ProviderError::Metadata(
+                    Message::new(text).or_help(http_kms_help).to_string(),
+                );
             }
             Error::Status(300..=399, _) => {
                 "keyhost does not follow redirects; configure the final address"
@@ -255,9 +278,11 @@ impl KmsProvider {
                 "check the address, the credentials, and the proxy and TLS settings; if the service is down, see docs/guide/recovery.md#the-key-service-is-down"
             }
             Error::Response(_) => "check that the address is the API endpoint of this KMS",
+            // The metadata asks for an unapproved key or algorithm, or the response names one.
             Error::Violation(Rule::FixedFields | Rule::KeyId, _) => {
                 "if other settings encrypted this data, add a block with them as a fallback and run `keyhost pin`; otherwise the file was modified"
             }
+            // The wrap response contains the data key or a credential.
             Error::Violation(Rule::Echo, _) => {
                 "check for a wrap field or a proxy that makes the service repeat its request"
             }
@@ -268,10 +293,10 @@ impl KmsProvider {
             }
         };
 
-        let help = own.unwrap_or(help);
+        let help = http_kms_help.unwrap_or(help);
         let identity = self.transport.identity();
         let mut message = message!("cannot {operation} the data key with {url}", cause = error)
-            .causes(others)
+            .causes(earlier_failures)
             .cause(&format!("identity: {identity}"))
             .or_help(Some(help));
         if matches!(error, Error::Status(401 | 403, _)) {
@@ -313,7 +338,8 @@ impl KeyProvider for KmsProvider {
     }
 
     /// The request's destination, followed by its wrap fields and headers. Those are included
-    /// because the KMS key's name may be in the body, and its tenant in a header.
+    /// because the KMS key's name may be in the body, and its tenant in a header. A description may
+    /// set only a few public headers, so none is a credential.
     fn service(&self) -> String {
         let service = &self.protocol.service;
         let mut fields = [&service.wrap_fields[..], &service.headers].concat();

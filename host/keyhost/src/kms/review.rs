@@ -5,9 +5,10 @@
 //! It keeps the grants that no block uses, because another workspace may need them.
 //!
 //! A grant is normally *bound* to a block's name and attributes. An older, *unbound* one approves
-//! its requests for any block, so an upgrade of the component must bind or withdraw it. A withdrawn
-//! grant may stay as `unwrap_only`, which approves no request but keeps old data readable.
-//! [`grants`] has those rules.
+//! its requests for any block, so an upgrade must bind or withdraw it ([`grants::bind`]). Say there
+//! are unbound grants for the keys `a` and `b`, and one block, which uses `a`. The first is bound
+//! to the block, and shown as a "new grant" to review. The second is withdrawn: it may stay as
+//! `unwrap_only`, which approves no request but keeps old data readable.
 
 mod summary;
 pub(super) mod upgrade;
@@ -152,9 +153,8 @@ struct GrantUpdate {
 }
 
 impl GrantUpdate {
-    /// `required` has the bound grant that each block needs. `is_new_release` says that the
-    /// component has no pin, or another digest than its pin, so the grants may have been for
-    /// another release.
+    /// `required` has the bound grant that each block needs. `is_new_release` means that no pin has
+    /// the component's digest, so the grants may have been for another release.
     fn new(current: Vec<Service>, required: &[Service], is_new_release: bool) -> Self {
         let (mut all, withdrawn) = if is_new_release {
             grants::bind(&current, required)
@@ -164,8 +164,8 @@ impl GrantUpdate {
         for grant in required {
             if !grants::is_granted(&all, grant) {
                 // The new grant supersedes an `unwrap_only` copy that an upgrade left of the same
-                // requests. One that names a block stays, because that is how the operator
-                // approves an earlier value by hand.
+                // requests. One that names a block stays: the operator approves an earlier key by
+                // copying the block's grant, editing its `wrap_fields` and adding `unwrap_only`.
                 all.retain(|old| {
                     let was_withdrawn = old.unwrap_only && old.block.is_none();
                     !(was_withdrawn && grants::same_requests(old, grant))
@@ -232,7 +232,7 @@ fn require_confirmation(
     }
 }
 
-/// The error for a data key that would go into an unknown field. `cause` says why no grant applies.
+/// The error for an unknown key field. Outside `pin`, `cause` says why no grant approves the block.
 pub(super) fn unconfirmed(protocol: &Protocol, cause: Option<String>) -> Error {
     let name = &protocol.service.key_field;
     let message = message!(

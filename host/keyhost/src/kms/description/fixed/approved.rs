@@ -8,6 +8,9 @@
 //! block's wrap request, or in an earlier `kms` grant, which is a request that the operator
 //! approved for the block before. After `key_id` changes from `old` to `new`, metadata may name
 //! either key until the old grant is deleted. Other fields, such as `iv`, may have any value.
+//!
+//! [`names_key`] accepts field names such as `kid`, `name` and `key_id`, and [`selects_key`] also
+//! `key`. [`keys_in_body`] returns the values of the wrap fields that `selects_key` accepts.
 
 use std::fmt;
 
@@ -36,8 +39,7 @@ pub(crate) struct ApprovedValues {
 impl ApprovedValues {
     /// Approves the values of the current wrap request.
     pub(crate) fn new(service: &Service, interface: &dyn Interface) -> Self {
-        // A version may be a string or an integer, so this reads both kinds of field. If the
-        // interface says that the request's version is exact, it is approved like any other value.
+        // An exact version, such as "3", is always a string, so `add` approves it like any other.
         let versions = service
             .wrap_values()
             .into_iter()
@@ -68,8 +70,7 @@ impl ApprovedValues {
     pub(crate) fn of(&self, name: &str) -> Vec<&str> {
         let same_name = self.values_where(|other| normalize(other) == normalize(name));
         // The wrap request may have the key under another name, as `key_id` or `key` for a stored
-        // `kid`. That does not apply to a stored field named `key`, which may hold the ciphertext:
-        // `selects_key` accepts that name, and `names_key` does not.
+        // `kid`. A stored field named `key` is left out, because it may hold the ciphertext.
         if same_name.is_empty() && names_key(name) {
             return self.values_where(selects_key);
         }
@@ -89,10 +90,8 @@ impl ApprovedValues {
         selects_key(name) && !self.of(name).is_empty()
     }
 
-    /// Refuses unapproved values in the stored `fields`, and names a key where possible.
-    ///
-    /// If the component left the key's field out, this appends it to `fields` with the current key.
-    /// The return value is then that field with each earlier key, for the caller to try instead.
+    /// Refuses unapproved values in the stored `fields`. If the key's field is missing, appends it
+    /// with the current key, and returns it with each earlier key, for the caller to try instead.
     pub(crate) fn enforce(
         &self,
         service: &Service,
@@ -125,7 +124,7 @@ impl ApprovedValues {
     }
 
     /// Without a field that names the key, some services use the key that the ciphertext names,
-    /// which may not be an approved one. Returns the field with each earlier key.
+    /// which may not be an approved one. [`check_key_is_named`] reports where this cannot help.
     fn add_missing_key(
         &self,
         service: &Service,
@@ -170,12 +169,11 @@ pub(crate) fn check_key_is_named(
     fields.extend(jwe_header(&fields)?);
 
     let keys = keys_in_body(service);
-    let mut names = keys
-        .iter()
-        .filter_map(Value::as_str)
-        .chain(key_names(attributes));
+    let in_body = keys.iter().filter_map(Value::as_str);
+    let mut names = in_body.chain(key_names(attributes));
     let is_in_fields = fields.iter().any(|(name, _)| approved.restricts_key(name));
-    // If the wrap body names no key, both URLs address the same one, or the service's default.
+    // If the wrap body names no key, the key is in the wrap URL or is the service's default.
+    // `Endpoints` lets the unwrap URL differ from that URL only in its verb and key version.
     let is_in_url = keys.is_empty() || names.any(|key| endpoints.mentions(key));
     if is_in_fields || is_in_url {
         return Ok(());
