@@ -57,7 +57,6 @@ pub struct Encryption {
     program: Vec<String>,
     pub(super) migration: Migration,
     pub(super) access: Access,
-    /// See [`Encryption::recovery_drill`].
     pub(crate) is_drill: bool,
     pub(super) scope: Scope,
     /// If keyhost itself starts `tofu`, the directory and workspace that it intends. Each call
@@ -65,7 +64,7 @@ pub struct Encryption {
     pub(super) expected: Option<Box<Expected>>,
 }
 
-/// What `tofu` can do with the state.
+/// What the generated settings let `tofu` do with the state, whatever its command tries to do.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Access {
@@ -154,9 +153,9 @@ impl Encryption {
     /// key or the key of a `strict` configuration for a command that writes.
     pub fn render(&self, agent: &Agent, invocation: &Invocation) -> Result<Zeroizing<String>> {
         let unit = invocation.unit(agent)?;
-        // A leftover `TF_ENCRYPTION` may have overridden the configured key. With an unencrypted
-        // method, `tofu` would never call the agent, so a write by `tofu` itself is checked here.
-        // A wrapper's `tofu` commands are not known yet. The agent checks each when it calls.
+        // A leftover `TF_ENCRYPTION` may have replaced the configured key with an unencrypted
+        // method. `tofu` would never call the agent then, so its writes are checked here, even a
+        // new workspace's empty state. The agent checks a wrapper's `tofu` commands when they call.
         let is_writing_tofu = invocation.mode == Mode::ReadWrite
             && (invocation.stores_data() || invocation.creates_workspace());
         if is_writing_tofu {
@@ -174,22 +173,18 @@ impl Encryption {
         self.render_surveyed(agent, &unit, invocation, &survey)
     }
 
-    /// A `TF_ENCRYPTION` for a command that may start `tofu`, such as a script, when the command's
-    /// own configuration encrypts nothing. Returns `None` if it is certain that no configuration in
-    /// the repository encrypts. The value changes nothing for `tofu`, except that the agent can
-    /// refuse modules whose configurations do encrypt.
+    /// A `TF_ENCRYPTION` for a wrapper whose own configuration encrypts nothing. Its only target is
+    /// an unused data source, whose key `tofu` still requests. The agent can then refuse a module
+    /// whose configuration does encrypt. Returns `None` if a finished search finds none that does.
     ///
     /// # Errors
     /// If the HCL cannot be formatted.
     #[doc(hidden)]
     pub fn probe(&self, agent: &Agent) -> Result<Option<Zeroizing<String>>> {
-        let resolver = &agent.resolver;
-        let lookup = &resolver.lookup;
+        let lookup = &agent.resolver.lookup;
+        let configs = agent.resolver.visible_configs();
         // A search that was cut off may have missed a configuration.
-        let may_encrypt = resolver
-            .visible_configs()
-            .iter()
-            .any(|loaded| loaded.has_targets())
+        let may_encrypt = configs.iter().any(|loaded| loaded.has_targets())
             || (lookup.searches_for_configs && lookup.tree().is_cut_off);
         if !may_encrypt {
             return Ok(None);
@@ -210,7 +205,7 @@ impl Encryption {
     ) -> Result<Zeroizing<String>> {
         let mut survey = Survey::of_module(&unit.site.working, agent.environment());
         // A scratch module has no data sources or fallbacks. But the real module's `encryption`
-        // block must still find its metadata in the state that is written, so those names stay.
+        // block must still read the state that is written, so its metadata keys, `own_keys`, stay.
         if module != unit.site.working {
             survey = Survey {
                 own_keys: survey.own_keys,
@@ -240,14 +235,14 @@ impl Encryption {
         agent.callback_program.get_or_init(|| self.program.clone());
 
         let session = agent.session(&unit.loaded);
-        let mut targets = targets(session.providers(), survey, &self.migration)?;
+        let providers = session.providers();
+        let mut targets = targets(providers, survey, &self.migration)?;
         // A scratch module opens the real backend. Its `state` target is what refuses a write, so
         // it needs one even if the configuration encrypts only plans.
         if self.scope == Scope::State && self.access == Access::ReadOnly {
             ensure_state_target(&mut targets);
         }
 
-        let providers = session.providers();
         let mut writer = Writer::new(self, agent, unit, providers, invocation, survey, &targets)?;
         match self.scope {
             Scope::Backend => writer.add_inaccessible_state()?,
@@ -259,8 +254,8 @@ impl Encryption {
 
 /// Adds the modules in which a wrapper is likely to start `tofu`.
 fn survey_for_wrapper(survey: &mut Survey, agent: &Agent, unit: &Unit, invocation: &Invocation) {
-    // It may also start `tofu` in a module that the search below misses. A team key then needs a
-    // default for remote states even if no surveyed module reads one.
+    // It may also start `tofu` in a module that the search below misses. A team key refuses
+    // unencrypted remote states, so it then needs a default even if no surveyed module reads one.
     survey.is_incomplete = true;
 
     let lookup = &agent.resolver.lookup;
@@ -293,7 +288,7 @@ pub fn refusal(reason: &str) -> Result<String> {
 }
 
 /// Whether the configuration has a `state` or `plan` target, but leaves the target `name`
-/// unencrypted.
+/// unencrypted. This is also false if the target's methods are invalid.
 pub fn is_unencrypted(config: &Config, name: &TargetName) -> bool {
     let providers = KeyProviders::new(config, Cache::none(), Arc::new(NoLog));
     (config.has_target(&TargetName::State) || config.has_target(&TargetName::Plan))

@@ -82,6 +82,18 @@ impl Blocks {
         self.declare(["method", "aes_gcm", name], attributes)
     }
 
+    pub(super) fn external_method(
+        &mut self,
+        name: &str,
+        encrypt: Expression,
+        decrypt: Expression,
+        keys: Option<Expression>,
+    ) -> Result<Expression> {
+        let mut attributes = vec![("encrypt_command", encrypt), ("decrypt_command", decrypt)];
+        attributes.extend(keys.map(|keys| ("keys", keys)));
+        self.declare(["method", "external", name], attributes)
+    }
+
     pub(super) fn unencrypted(&mut self) -> Result<Expression> {
         self.declare(["method", "unencrypted", "keyhost"], Vec::new())
     }
@@ -183,6 +195,11 @@ pub(super) fn first_of(providers: Vec<Expression>) -> Expression {
         .index(0)
         .build()
         .into()
+}
+
+/// The shortest command that fails, for one that `tofu` is not expected to start.
+pub(super) fn fail() -> Expression {
+    vec!["false"].into()
 }
 
 pub(super) fn reference(address: &str) -> Result<Expression> {

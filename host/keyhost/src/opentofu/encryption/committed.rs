@@ -125,49 +125,45 @@ struct Generator<'a, 'config> {
     keyhost: &'a [String],
     /// Whether the settings go into a module that has a guard file.
     is_guarded: bool,
-    /// The result of [`has_var_files`].
     has_var_files: bool,
     blocks: Blocks,
-}
-
-/// What a generated method is for.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum MethodUse {
-    Primary,
-    Fallback,
-    /// A fallback that looks for the metadata of the method with this name. See [`guessed_names`].
-    Guess(&'static str),
 }
 
 impl Generator<'_, '_> {
     fn target(&mut self, target: &Target) -> Result<()> {
         let mut methods = Vec::new();
-        let mut usage = MethodUse::Primary;
         for method in &target.methods {
-            let reference = match method {
-                TofuMethod::AesGcm(method) => self.aes_gcm(&target.name, method, usage)?,
-                // Only a migration adds other methods than `unencrypted`, and there is none here.
-                TofuMethod::Other(_) => self.blocks.unencrypted()?,
+            // Only a migration adds other methods than `unencrypted`, and there is none here.
+            let TofuMethod::AesGcm(method) = method else {
+                methods.push(self.blocks.unencrypted()?);
+                continue;
             };
-            methods.push(reference);
-            usage = MethodUse::Fallback;
+            let (mut name, keys) = self.provider(&target.name, method, None)?;
+            // Giving the state's primary method the name that the guard file refers to lets that
+            // file stay in the module.
+            if self.is_guarded && target.name == TargetName::State && methods.is_empty() {
+                name = GUARD_METHOD.to_owned();
+            }
+            methods.push(self.blocks.aes_gcm(&name, keys, &method.aad)?);
         }
 
-        for (method, name) in guessed_names(self.providers, target) {
-            methods.push(self.aes_gcm(&target.name, method, MethodUse::Guess(name))?);
+        for (method, guess) in guessed_names(self.providers, target) {
+            let (name, keys) = self.provider(&target.name, method, Some(guess))?;
+            methods.push(self.blocks.aes_gcm(&name, keys, &method.aad)?);
         }
 
         self.blocks.target(&target.name, target.enforced, methods);
         Ok(())
     }
 
-    /// Declares a method and its key provider.
-    fn aes_gcm(
+    /// Declares a method's key provider, and returns its name and a reference to it. With one of
+    /// the [`guessed_names`], it looks for the metadata of the method with that name instead.
+    fn provider(
         &mut self,
         target: &TargetName,
         method: &AesGcm,
-        usage: MethodUse,
-    ) -> Result<Expression> {
+        guessed_name: Option<&str>,
+    ) -> Result<(String, Expression)> {
         let mut command = self.keyhost.to_vec();
         command.extend(["external".to_owned(), method.provider.to_string()]);
         // `tofu` does not tell a key provider which target the key is for, so `--for` does.
@@ -178,10 +174,6 @@ impl Generator<'_, '_> {
 
         // A provider with another command or metadata key needs a name of its own, such as
         // `keyhost_main-plan`. An alias then gives it the metadata key of the method.
-        let guessed_name = match usage {
-            MethodUse::Guess(name) => Some(name),
-            MethodUse::Primary | MethodUse::Fallback => None,
-        };
         let plain_name = names::provider_name(&method.address);
         let parts: Vec<_> = iter::once(plain_name.as_str())
             .chain(purpose)
@@ -197,16 +189,7 @@ impl Generator<'_, '_> {
         let keys = self
             .blocks
             .declare(["key_provider", "external", &name], attributes)?;
-
-        // Giving the state's primary method the name that the guard file refers to lets that file
-        // stay in the module.
-        let encrypts_state = usage == MethodUse::Primary && *target == TargetName::State;
-        let name = if self.is_guarded && encrypts_state {
-            GUARD_METHOD
-        } else {
-            &name
-        };
-        self.blocks.aes_gcm(name, keys, &method.aad)
+        Ok((name, keys))
     }
 }
 

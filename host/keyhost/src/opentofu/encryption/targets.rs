@@ -5,8 +5,8 @@
 //! [`Survey`] says what the modules use, and what their own `encryption` blocks already have.
 //!
 //! A *wrapper*, such as Terragrunt, passes one `TF_ENCRYPTION` to every module, even to those with
-//! another `keyhost.hcl`. [`other_sources`] and [`plaintext`] give the *agent*, which serves the
-//! keys, what it needs to apply each module's own configuration.
+//! another `keyhost.hcl`. [`other_sources`] and [`allowed_plaintext`] give the *agent*, which
+//! serves the keys, what it needs to apply each module's own configuration.
 
 use std::collections::BTreeSet;
 
@@ -16,6 +16,7 @@ use keyhost_config::source::ConfigError;
 use keyhost_config::target::{NamedMethod, TargetName};
 use keyhost_secrets::message::message;
 
+use super::{Access, Encryption};
 use crate::error::{Result, failure};
 use crate::keys::decision::{Circumstances, Key, decide};
 use crate::keys::key_provider::KeyProviders;
@@ -87,10 +88,6 @@ impl Target {
         self.methods.contains(&UNENCRYPTED)
     }
 
-    fn writes_plaintext(&self) -> bool {
-        self.methods[0] == UNENCRYPTED
-    }
-
     pub(super) fn ciphers(&self) -> impl Iterator<Item = &AesGcm> {
         self.methods.iter().filter_map(|method| match method {
             TofuMethod::AesGcm(cipher) => Some(cipher),
@@ -121,10 +118,8 @@ pub(super) fn targets(
         .map(|name| Target::new(providers, name, migration))
         .collect::<Result<Vec<_>>>()?;
 
-    if targets
-        .iter()
-        .all(|target| matches!(target.name, TargetName::Remote(_)))
-    {
+    let is_remote = |target: &Target| matches!(target.name, TargetName::Remote(_));
+    if targets.iter().all(is_remote) {
         let message = message!(
             "the configuration encrypts neither states nor plans",
             help = "add a `state` block to the `encryption` block"
@@ -134,27 +129,23 @@ pub(super) fn targets(
     Ok(targets)
 }
 
-/// Adds an unencrypted `state` target for a configuration that encrypts only plans. With read-only
-/// access, a target gets a first method that refuses to encrypt. Without the target, nothing could
-/// refuse a write, and backends such as `gcs` create a missing state even for a read.
+/// Adds an unencrypted `state` target if the configuration encrypts only plans. It is for read-only
+/// access, where the writer starts each target with a method that refuses to encrypt. Without it,
+/// nothing could refuse a write, and backends such as `gcs` create a missing state even for a read.
 pub(super) fn ensure_state_target(targets: &mut Vec<Target>) {
-    if targets
-        .iter()
-        .any(|target| target.name == TargetName::State)
-    {
-        return;
+    let is_state = |target: &Target| target.name == TargetName::State;
+    if !targets.iter().any(is_state) {
+        let state = Target {
+            name: TargetName::State,
+            enforced: false,
+            methods: vec![UNENCRYPTED],
+        };
+        targets.insert(0, state);
     }
-
-    let state = Target {
-        name: TargetName::State,
-        enforced: false,
-        methods: vec![UNENCRYPTED],
-    };
-    targets.insert(0, state);
 }
 
-/// Whether to add a `default` for remote states that the configuration only implies. It has the
-/// methods of `state` and, except with a team key, an `unencrypted` fallback.
+/// Whether to add a `default` for remote states that the configuration only implies. [`decide`]
+/// gives it the methods of `state` and, except with a team key, an `unencrypted` fallback.
 fn needs_remote_default(providers: &KeyProviders<'_>, survey: &Survey) -> bool {
     let config = providers.config;
     let is_team = providers.blocks.team_of(&TargetName::State).is_some();
@@ -211,11 +202,9 @@ pub(super) fn other_sources(
         return BTreeSet::new();
     }
 
-    let all = [
-        agent.resolver.visible_configs(),
-        agent.resolver.hidden_configs(),
-    ]
-    .concat();
+    // Any configuration may name one, even in a hidden directory.
+    let resolver = &agent.resolver;
+    let all = [resolver.visible_configs(), resolver.hidden_configs()].concat();
     let names = all
         .iter()
         .flat_map(|loaded| loaded.config.targets())
@@ -239,21 +228,24 @@ pub(super) fn other_sources(
 
 /// Describes the unencrypted data that `tofu` accepts with these targets. The agent refuses a
 /// module whose own configuration forbids that data, or warns about it.
-///
-/// `writes_plaintext_states` says what the configuration does. The `state` target cannot tell that,
-/// because it includes the migration and does not know the access.
-pub(super) fn plaintext(
-    migration: &Migration,
-    writes_plaintext_states: bool,
+pub(super) fn allowed_plaintext(
+    encryption: &Encryption,
+    providers: &KeyProviders<'_>,
     invocation: &Invocation,
     targets: &[Target],
     other_sources: &BTreeSet<String>,
-) -> AllowedPlaintext {
+) -> Result<AllowedPlaintext> {
+    // This asks the configuration, because `targets` include the migration. Otherwise the agent
+    // would refuse the `--migrate-to unencrypted` that the user has asked for.
+    let configured = providers.decide(&TargetName::State)?;
+    let writes_plaintext_states =
+        encryption.access != Access::ReadOnly && configured.writer().is_plaintext();
+
     let find = |name: TargetName| targets.iter().find(|target| target.name == name);
     let state = find(TargetName::State);
     let plan = find(TargetName::Plan);
     let default = find(REMOTE_DEFAULT);
-    let is_leaving = matches!(migration, Migration::To(_));
+    let is_leaving = matches!(encryption.migration, Migration::To(_));
 
     // The targets for `other_sources` have the methods of the default.
     let own_sources = targets.iter().filter_map(|target| match &target.name {
@@ -268,30 +260,30 @@ pub(super) fn plaintext(
 
     let remote_states = match default {
         Some(default) if default.accepts_plaintext() => RemoteDefault::Unencrypted,
-        Some(_) => RemoteDefault::Encrypted,
         // Under a wrapper, the agent must check whether each module has a default of its own.
         None if invocation.mode == Mode::Wrapper => RemoteDefault::Absent,
-        // `Encrypted` leaves the agent nothing to check. Without a wrapper, the targets come from
-        // the module's own configuration.
-        None => RemoteDefault::Encrypted,
+        // The agent has nothing to check. Without a wrapper, that holds for a missing default too,
+        // because the targets come from the module's own configuration.
+        _ => RemoteDefault::Encrypted,
     };
     let new_plans = match plan {
         // The user has asked to stop using keyhost's keys.
         _ if is_leaving => NewPlans::AsRequested,
-        Some(target) if target.writes_plaintext() => NewPlans::Unencrypted,
+        Some(target) if target.methods[0] == UNENCRYPTED => NewPlans::Unencrypted,
         Some(_) => NewPlans::AsRequested,
+        // The module's own `plan` block may still encrypt, which the agent checks.
         None => NewPlans::Absent,
     };
 
-    AllowedPlaintext {
+    Ok(AllowedPlaintext {
         states: state.is_none_or(Target::accepts_plaintext),
         plans: plan.is_none_or(Target::accepts_plaintext) && !ignores_plans,
         remote_states,
         sources: sources
             .map(|(name, target)| (name.clone(), target.is_some_and(Target::accepts_plaintext)))
             .collect(),
-        is_migration: migration.adds_method(),
+        is_migration: encryption.migration.adds_method(),
         writes_plaintext_states,
         new_plans,
-    }
+    })
 }

@@ -1,8 +1,9 @@
 //! Turns targets into HCL whose key providers and methods call the *agent*, which serves the keys.
 //!
-//! Each `external` provider or method starts keyhost with a [`Call`], whose [`Role`] says what the
-//! block is for. This file chooses the targets, and builds the calls. [`methods`] lays out one
-//! target, [`agent_method`] adds its last fallback, and [`probe`] has the dummy targets.
+//! Each `external` key provider or method starts keyhost with a [`Call`], whose [`Role`] says what
+//! the block is for: `Write` returns the key for new data, for example, and `Encrypt` always fails.
+//! This file chooses the targets and builds the calls. [`methods`] lays out one target, and
+//! [`agent_method`] adds its last fallback, with which the agent tries keys that `tofu` lacks.
 
 mod agent_method;
 mod methods;
@@ -17,7 +18,7 @@ use keyhost_secrets::message::message;
 use zeroize::Zeroizing;
 
 use super::blocks::{self, Blocks};
-use super::targets::{Target, other_sources, plaintext};
+use super::targets::{Target, allowed_plaintext, other_sources};
 use super::{Access, Encryption, Scope};
 use crate::error::{Result, failure};
 use crate::keys::external_key_provider::names::{self, COMMON_KEY};
@@ -32,23 +33,19 @@ use crate::opentofu::state_resolution::survey::Survey;
 
 pub(super) struct Writer<'a> {
     encryption: &'a Encryption,
-    /// The command that gets the HCL.
     invocation: &'a Invocation,
     agent: &'a Agent,
-    /// The configuration from which the targets come.
     loaded: &'a Loaded,
     providers: &'a KeyProviders<'a>,
     /// What the modules' own `encryption` blocks have.
     survey: &'a Survey,
-    /// See [`known_keys`].
     known_keys: BTreeSet<String>,
     /// The data sources that only other configurations name.
     other_sources: BTreeSet<String>,
-    /// The unencrypted data that the targets allow. Every call reports it to the agent.
+    /// The unencrypted data that the targets allow. Calls report it to the agent.
     plaintext: AllowedPlaintext,
-    /// The output so far.
     blocks: Blocks,
-    /// The `Record` providers that all remote states share, by their metadata keys.
+    /// For [`agent_method`]: the key providers that all remote states share, by metadata key.
     shared_recorders: BTreeMap<String, Expression>,
 }
 
@@ -64,19 +61,8 @@ impl<'a> Writer<'a> {
         targets: &[Target],
     ) -> Result<Self> {
         let other_sources = other_sources(agent, invocation, survey, targets);
-
-        // This asks the configuration, and not `targets`, so that a `--migrate-to unencrypted` that
-        // the user has asked for does not count.
-        let state = providers.decide(&TargetName::State)?;
-        let writes_plaintext_states =
-            encryption.access != Access::ReadOnly && state.writer().is_plaintext();
-        let plaintext = plaintext(
-            &encryption.migration,
-            writes_plaintext_states,
-            invocation,
-            targets,
-            &other_sources,
-        );
+        let plaintext =
+            allowed_plaintext(encryption, providers, invocation, targets, &other_sources)?;
 
         Ok(Self {
             encryption,
@@ -97,7 +83,9 @@ impl<'a> Writer<'a> {
         blocks::format(self.blocks.into_body()).map(Zeroizing::new)
     }
 
-    pub(super) fn add_targets(&mut self, targets: &[Target]) -> Result<()> {
+    /// Adds the targets that the command needs. If `tofu` could write a state without calling the
+    /// agent, a [`probe`] makes it call anyway, so that the agent can refuse.
+    pub(super) fn add_targets(&mut self, targets: &'a [Target]) -> Result<()> {
         self.add_probe_if_needed()?;
 
         for target in targets {
@@ -134,16 +122,10 @@ impl<'a> Writer<'a> {
     pub(super) fn add_inaccessible_state(&mut self) -> Result<()> {
         let refuse = self.command(&TargetName::State, Role::Encrypt)?;
         let check = self.provider(&TargetName::State, Role::Check, "keyhost_check")?;
-        let attributes = vec![
-            ("encrypt_command", refuse.clone()),
-            ("decrypt_command", refuse),
-            ("keys", check),
-        ];
-
         let name = self.blocks.unique_name();
         let method = self
             .blocks
-            .declare(["method", "external", &name], attributes)?;
+            .external_method(&name, refuse.clone(), refuse, Some(check))?;
         self.blocks.target(&TargetName::State, false, vec![method]);
         Ok(())
     }
@@ -162,11 +144,10 @@ impl<'a> Writer<'a> {
 
     /// The command line with which `tofu` makes one call to the agent.
     fn command(&self, target: &TargetName, role: Role) -> Result<Expression> {
-        let Encryption {
-            migration, access, ..
-        } = self.encryption;
+        let (migration, access) = (&self.encryption.migration, self.encryption.access);
         let mut plaintext = self.plaintext.clone();
-        // One call with the list of data sources is enough, and keeps `TF_ENCRYPTION` small.
+        // To keep `TF_ENCRYPTION` small, only the state's `Write` call lists the data sources.
+        // `tofu` makes that call when it starts.
         if !role.lists_sources(target) {
             plaintext.sources.clear();
         }
@@ -175,7 +156,7 @@ impl<'a> Writer<'a> {
         // So the agent backs the state up first.
         let needs_backup = matches!(migration, Migration::To(OtherMethod::Module(_)))
             && *target == TargetName::State
-            && *access == Access::ReadWrite
+            && access == Access::ReadWrite
             && self.invocation.may_write(target);
 
         let call = Call {
@@ -183,7 +164,8 @@ impl<'a> Writer<'a> {
             target: target.clone(),
             plaintext,
             keys: self.decryption_keys(),
-            is_rekey: *access == Access::Rewrite && !self.leaves_keyhost(),
+            // A rekey is expected to change who can decrypt the state.
+            is_rekey: access == Access::Rewrite && !self.leaves_keyhost(),
             needs_backup,
             expected: self.encryption.expected.clone(),
             role,
@@ -201,11 +183,6 @@ impl<'a> Writer<'a> {
             DecryptionKeys::Usual
         }
     }
-}
-
-/// The shortest command that fails, for one that `tofu` is not expected to start.
-fn fail() -> Expression {
-    vec!["false"].into()
 }
 
 fn call_command(encryption: &Encryption, agent: &Agent, call: Call) -> Result<Expression> {
@@ -229,9 +206,9 @@ fn check_enforced(target: &Target) -> Result<()> {
     Err(failure(message.help(help)))
 }
 
-/// The metadata keys under which keyhost may have written this unit's data: one for each method,
-/// and [`COMMON_KEY`], which is the same for every configuration. The methods of other
-/// configurations count too, because a parent's may have written the data.
+/// The metadata keys under which the agent looks for this unit's metadata: one for each method, and
+/// [`COMMON_KEY`], which is the same for every configuration. The methods of other configurations
+/// count too, because a parent's may have written the data.
 fn known_keys(agent: &Agent, unit: &Unit) -> BTreeSet<String> {
     // `main` is always included, because `keyhost init` gives its method that name.
     let mut keys = BTreeSet::from([COMMON_KEY.to_owned(), names::metadata_key("main")]);

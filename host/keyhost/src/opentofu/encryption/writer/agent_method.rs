@@ -11,12 +11,12 @@ use std::collections::BTreeSet;
 use hcl::{Expression, Object};
 use keyhost_config::target::TargetName;
 
-use super::{Writer, fail};
+use super::Writer;
 use crate::error::Result;
 use crate::keys::external_key_provider::names::COMMON_KEY;
 use crate::opentofu::agent::protocol::Role;
 use crate::opentofu::encryption::Access;
-use crate::opentofu::encryption::blocks::first_of;
+use crate::opentofu::encryption::blocks::{fail, first_of};
 use crate::opentofu::encryption::targets::REMOTE_DEFAULT;
 
 impl Writer<'_> {
@@ -28,7 +28,11 @@ impl Writer<'_> {
         free_keys: &BTreeSet<String>,
         methods: &mut Vec<Expression>,
     ) -> Result<()> {
-        let recorders = self.recorders(name, free_keys)?;
+        let mut providers = Vec::new();
+        for key in free_keys {
+            providers.push(self.recorder(name, key)?);
+        }
+        let recorders = (!providers.is_empty()).then(|| first_of(providers));
         if *name == REMOTE_DEFAULT {
             // These targets share the default's methods so far, and its recorders.
             self.add_other_sources(methods, recorders.as_ref())?;
@@ -79,28 +83,16 @@ impl Writer<'_> {
             ("decryption_key".into(), Expression::Array(Vec::new())),
         ]);
         let refuse = self.command(&REMOTE_DEFAULT, Role::Encrypt)?;
-        let attributes = vec![
-            ("encrypt_command", refuse),
-            ("decrypt_command", fail()),
-            ("keys", Expression::Object(keys)),
-        ];
-        self.blocks
-            .declare(["method", "external", "keyhost-refuse"], attributes)
+        self.blocks.external_method(
+            "keyhost-refuse",
+            refuse,
+            fail(),
+            Some(Expression::Object(keys)),
+        )
     }
 
-    /// Declares a `Record` provider for each metadata key.
-    fn recorders(
-        &mut self,
-        target: &TargetName,
-        keys: &BTreeSet<String>,
-    ) -> Result<Option<Expression>> {
-        let providers = keys
-            .iter()
-            .map(|key| self.recorder(target, key))
-            .collect::<Result<Vec<_>>>()?;
-        Ok((!providers.is_empty()).then(|| first_of(providers)))
-    }
-
+    /// Declares the `Record` provider for a metadata key.
+    ///
     /// Data sources share the recorders of the default, or else `TF_ENCRYPTION` would need one for
     /// each pair of a data source and a method. Each keeps its own for [`COMMON_KEY`], which most
     /// states have, so that the agent knows which metadata to try first and to explain in an error.
@@ -121,19 +113,12 @@ impl Writer<'_> {
     fn agent_method(
         &mut self,
         target: &TargetName,
-        encrypt_command: Expression,
+        encrypt: Expression,
         recorders: Option<Expression>,
     ) -> Result<Expression> {
-        let mut attributes = vec![
-            ("encrypt_command", encrypt_command),
-            ("decrypt_command", self.command(target, Role::Decrypt)?),
-        ];
-        if let Some(keys) = recorders {
-            attributes.push(("keys", keys));
-        }
-
+        let decrypt = self.command(target, Role::Decrypt)?;
         let name = self.blocks.unique_name();
         self.blocks
-            .declare(["method", "external", &name], attributes)
+            .external_method(&name, encrypt, decrypt, recorders)
     }
 }

@@ -31,7 +31,6 @@
 //! | [`Migration::To`] | The other method comes first, so all of keyhost's are fallbacks. |
 
 use std::collections::BTreeSet;
-use std::mem;
 
 use hcl::Expression;
 use keyhost_config::target::TargetName;
@@ -51,52 +50,21 @@ struct TargetLayout<'a> {
     target: &'a Target,
     /// The migration as it applies to this target.
     migration: &'a Migration,
-    fallbacks: Fallbacks,
+    /// Whether keyhost generates no fallback, not even the agent's method. `tofu` merges
+    /// `TF_ENCRYPTION` over the module's `encryption` block, so one would replace the module's own.
+    keeps_module_fallbacks: bool,
     /// Whether a first method that is keyhost's gets a `Write` provider. This does not depend on
     /// the command, because a backend may create an empty state even for a read.
     can_encrypt: bool,
 }
 
-/// Who provides a target's fallbacks. `tofu` merges `TF_ENCRYPTION` over the module's own
-/// `encryption` block, so a generated fallback replaces the module's.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Fallbacks {
-    /// The configured ones, followed by the agent's method.
-    Generated,
-    /// keyhost generates none, so that the module's own stay in effect.
-    OfModule,
-}
-
-/// The metadata keys of one target.
-struct MetadataKeys {
-    /// Those that no provider has taken yet. Each that remains gets a `Record` provider.
-    free: BTreeSet<String>,
-    /// The free ones that should get a `Copy` provider.
-    copies: BTreeSet<String>,
-}
-
-impl MetadataKeys {
-    /// Reserves `key` for a configured method's own provider.
-    fn take(&mut self, key: &str) {
-        self.free.remove(key);
-        self.copies.remove(key);
-    }
-
-    /// Reserves and returns the keys for the `Copy` providers.
-    fn take_copies(&mut self) -> BTreeSet<String> {
-        let copies = mem::take(&mut self.copies);
-        self.free.retain(|key| !copies.contains(key));
-        copies
-    }
-}
-
 impl<'a> Writer<'a> {
-    pub(super) fn add_target(&mut self, target: &Target) -> Result<()> {
+    pub(super) fn add_target(&mut self, target: &'a Target) -> Result<()> {
         let layout = self.layout(target);
-        let mut keys = self.metadata_keys(&layout);
-        let mut methods = self.configured_methods(&layout, &mut keys)?;
-        if layout.fallbacks == Fallbacks::Generated {
-            self.add_agent_method(&target.name, &keys.free, &mut methods)?;
+        let mut free_keys = self.metadata_keys(&layout);
+        let mut methods = self.configured_methods(&layout, &mut free_keys)?;
+        if !layout.keeps_module_fallbacks {
+            self.add_agent_method(&target.name, &free_keys, &mut methods)?;
         }
 
         // The method that a migration adds may be `unencrypted`, which `enforced` would forbid.
@@ -106,10 +74,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    fn layout<'t>(&self, target: &'t Target) -> TargetLayout<'t>
-    where
-        'a: 't,
-    {
+    fn layout(&self, target: &'a Target) -> TargetLayout<'a> {
         let access = self.encryption.access;
         let migration = match target.name {
             // A migration applies to the module's state and the remote states that it reads.
@@ -128,11 +93,6 @@ impl<'a> Writer<'a> {
         let needs_fallbacks = target.methods.len() != 1
             || *migration != Migration::None
             || access != Access::ReadWrite;
-        let fallbacks = if module_has_fallback && !needs_fallbacks {
-            Fallbacks::OfModule
-        } else {
-            Fallbacks::Generated
-        };
 
         let can_encrypt = access != Access::ReadOnly
             && !matches!(migration, Migration::To(_))
@@ -140,42 +100,32 @@ impl<'a> Writer<'a> {
         TargetLayout {
             target,
             migration,
-            fallbacks,
+            keeps_module_fallbacks: module_has_fallback && !needs_fallbacks,
             can_encrypt,
         }
     }
 
-    fn metadata_keys(&self, layout: &TargetLayout<'_>) -> MetadataKeys {
-        let name = &layout.target.name;
+    /// The metadata keys that the target's providers may take.
+    fn metadata_keys(&self, layout: &TargetLayout<'_>) -> BTreeSet<String> {
         let migrates_with_module_method = layout.migration.uses_module_method();
 
         // A method or fallback that the module declares may need `COMMON_KEY`, so if one is in use,
         // the generated providers must leave that metadata key to it.
-        let mut free = self.known_keys.clone();
-        if migrates_with_module_method || layout.fallbacks == Fallbacks::OfModule {
-            free.remove(COMMON_KEY);
+        let mut keys = self.known_keys.clone();
+        if migrates_with_module_method || layout.keeps_module_fallbacks {
+            keys.remove(COMMON_KEY);
         }
-
-        // A copy under `COMMON_KEY` keeps the data readable after a method is renamed. The other
-        // copies keep the state readable for the module's own `encryption` block.
-        let mut copies = BTreeSet::from([COMMON_KEY.to_owned()]);
-        if *name == TargetName::State && !migrates_with_module_method {
-            free.extend(self.survey.own_keys.iter().cloned());
-            copies.extend(self.survey.own_keys.iter().cloned());
+        if layout.target.name == TargetName::State && !migrates_with_module_method {
+            keys.extend(self.survey.own_keys.iter().cloned());
         }
-
-        // Each copy of the metadata makes `tofu` start a process, even during a read-only command,
-        // so copies are configured only for commands that might write.
-        let needs_copies = layout.can_encrypt && self.invocation.may_write(name);
-        copies.retain(|key| needs_copies && free.contains(key));
-        MetadataKeys { free, copies }
+        keys
     }
 
-    /// Declares the target's methods, and removes the metadata keys that they take from `keys`.
+    /// Declares the target's methods, and removes the metadata keys that they take.
     fn configured_methods(
         &mut self,
         layout: &TargetLayout<'_>,
-        keys: &mut MetadataKeys,
+        free_keys: &mut BTreeSet<String>,
     ) -> Result<Vec<Expression>> {
         let mut methods = Vec::new();
         for method in &layout.target.methods {
@@ -188,14 +138,14 @@ impl<'a> Writer<'a> {
                 }
                 TofuMethod::AesGcm(_) if self.is_left_to_agent(is_first) => {}
                 TofuMethod::AesGcm(method) if is_first && layout.can_encrypt => {
-                    methods.push(self.encrypting_method(layout, method, keys)?);
+                    methods.push(self.encrypting_method(layout, method, free_keys)?);
                 }
                 TofuMethod::AesGcm(method) => {
                     // A `Read` provider's encryption key is random, so it must not come first.
                     if is_first {
                         methods.push(self.refusing_method()?);
                     }
-                    methods.push(self.decrypting_method(layout, method, keys)?);
+                    methods.push(self.decrypting_method(layout, method, free_keys)?);
                 }
             }
         }
@@ -216,16 +166,17 @@ impl<'a> Writer<'a> {
         &mut self,
         layout: &TargetLayout<'_>,
         method: &AesGcm,
-        keys: &mut MetadataKeys,
+        free_keys: &mut BTreeSet<String>,
     ) -> Result<Expression> {
         let target = &layout.target.name;
         let key = names::metadata_key(&method.address);
-        keys.take(&key);
-        let copies = keys.take_copies();
+        free_keys.remove(&key);
+        let copies = self.keys_to_copy(layout, free_keys);
+        free_keys.retain(|key| !copies.contains(key));
 
         let role = Role::Write {
             aad: method.aad.clone(),
-            decryption: self.decryption(layout.fallbacks),
+            decryption: self.decryption(layout),
             written_keys: self.keys_to_check(layout, &key, &copies),
         };
         let mut providers = vec![self.provider(target, role, &key)?];
@@ -249,15 +200,30 @@ impl<'a> Writer<'a> {
         self.blocks.aes_gcm(&name, provider, &method.aad)
     }
 
+    /// The free metadata keys that get a `Copy` provider.
+    fn keys_to_copy(&self, layout: &TargetLayout<'_>, free: &BTreeSet<String>) -> BTreeSet<String> {
+        // A copy under `COMMON_KEY` keeps the data readable after a method is renamed. The other
+        // copies keep the state readable for the module's own `encryption` block.
+        let name = &layout.target.name;
+        let mut copies = BTreeSet::from([COMMON_KEY.to_owned()]);
+        if *name == TargetName::State && !layout.migration.uses_module_method() {
+            copies.extend(self.survey.own_keys.iter().cloned());
+        }
+
+        // Each copy makes `tofu` start a process, so a command that only reads gets none.
+        copies.retain(|key| self.invocation.may_write(name) && free.contains(key));
+        copies
+    }
+
     /// Declares an `aes_gcm` method with a `Read` provider.
     fn decrypting_method(
         &mut self,
         layout: &TargetLayout<'_>,
         method: &AesGcm,
-        keys: &mut MetadataKeys,
+        free_keys: &mut BTreeSet<String>,
     ) -> Result<Expression> {
         let key = names::metadata_key(&method.address);
-        keys.take(&key);
+        free_keys.remove(&key);
 
         let role = Role::Read {
             config: self.loaded.variant.identity.clone(),
@@ -269,14 +235,14 @@ impl<'a> Writer<'a> {
     }
 
     /// Whether the `Write` provider also returns the key of existing data.
-    fn decryption(&self, fallbacks: Fallbacks) -> Decryption {
-        match (self.encryption.access, fallbacks) {
+    fn decryption(&self, layout: &TargetLayout<'_>) -> Decryption {
+        match self.encryption.access {
             // `tofu` writes an unchanged state again only if a fallback has decrypted it. The agent
             // still records the metadata that this provider gets, and its method decrypts with it.
-            (Access::Rewrite, _) => Decryption::Never,
+            Access::Rewrite => Decryption::Never,
+            _ if layout.keeps_module_fallbacks => Decryption::Required,
             // If the provider cannot, the agent's method tries the other keys.
-            (_, Fallbacks::Generated) => Decryption::Optional,
-            (_, Fallbacks::OfModule) => Decryption::Required,
+            _ => Decryption::Optional,
         }
     }
 
@@ -291,14 +257,12 @@ impl<'a> Writer<'a> {
     ) -> Vec<String> {
         let name = &layout.target.name;
         let writes_state = *name == TargetName::State && self.invocation.may_write(name);
+        let mut keys = Vec::new();
         if writes_state && layout.migration.keeps_own_block() {
-            [key.to_owned()]
-                .into_iter()
-                .chain(copies.iter().cloned())
-                .collect()
-        } else {
-            Vec::new()
+            keys.push(key.to_owned());
+            keys.extend(copies.iter().cloned());
         }
+        keys
     }
 
     /// The methods for `unencrypted`, or for the other side of a migration.

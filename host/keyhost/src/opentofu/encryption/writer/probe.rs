@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use hcl::Expression;
 use keyhost_config::target::TargetName;
 
-use super::{Writer, call_command, fail};
+use super::{Writer, call_command};
 use crate::error::Result;
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::Agent;
@@ -17,7 +17,7 @@ use crate::opentofu::agent::invocation::Mode;
 use crate::opentofu::agent::protocol::{
     AllowedPlaintext, Call, DecryptionKeys, NewPlans, RemoteDefault, Role,
 };
-use crate::opentofu::encryption::blocks::Blocks;
+use crate::opentofu::encryption::blocks::{Blocks, fail};
 use crate::opentofu::encryption::{Access, Encryption};
 
 const PROBE: &str = "keyhost_probe";
@@ -73,13 +73,7 @@ pub(crate) fn add_plaintext_probe(
 fn add_probe(command: Expression, blocks: &mut Blocks) -> Result<()> {
     let attributes = vec![("command", command)];
     let keys = blocks.declare(["key_provider", "external", PROBE], attributes)?;
-
-    let attributes = vec![
-        ("encrypt_command", fail()),
-        ("decrypt_command", fail()),
-        ("keys", keys),
-    ];
-    let method = blocks.declare(["method", "external", PROBE], attributes)?;
+    let method = blocks.external_method(PROBE, fail(), fail(), Some(keys))?;
     blocks.target(&TargetName::Remote(PROBE.to_owned()), false, vec![method]);
     Ok(())
 }
