@@ -93,7 +93,7 @@ impl Check {
             .iter()
             .map(|word| word.to_string_lossy().into_owned())
             .collect();
-        // `is_tofu` is false for `tofu test`, but `examine` needs no evidence for that command.
+        // `tofu test` counts as a script here, but `examine` needs no evidence for that command.
         let is_script = !invocation.is_tofu() && !words.first()?.ends_with("terragrunt");
         let has_writing_word = words
             .iter()
@@ -117,8 +117,7 @@ impl Check {
         })
     }
 
-    /// Checks the modules that the command worked in. A module without a guard file may be left to
-    /// Terraform on purpose, so under a wrapper it only causes a warning.
+    /// Checks the modules that the command worked in.
     ///
     /// # Errors
     /// If one has an unencrypted state that its configuration does not allow.
@@ -170,7 +169,8 @@ impl Check {
             // Terragrunt works in a copy of the module, but the user knows it by its source.
             let site = agent.resolver.site(lookup, &agent.caller(&directory));
             let source = site.as_ref().map_or(&*directory, |site| site.source());
-            // If `declared` fails, `warn_about_unjudged` has already covered a local state.
+            // Excluding a module in a `states` block silences the warning, but not the error. If
+            // those blocks are unusable, `warn_about_unjudged` has covered a local state.
             if self.invocation.is_tofu() || directory.join(guard::FILE_NAME).exists() {
                 to_refuse.insert(shown(source));
             } else if lookup
@@ -258,7 +258,8 @@ impl Check {
     }
 
     /// Warns about a new unencrypted local state in a module whose `states` blocks are unusable.
-    /// Its configuration does not load then, so [`Check::has_plaintext`] does not report it.
+    /// Its configuration does not load then, so [`Check::has_plaintext`] does not report it. A
+    /// remote state is not examined, and gets no warning.
     fn warn_about_unjudged(&self, agent: &Agent, directory: &Path, backend: &Backend) {
         if self.has_new_plaintext(backend)
             && let Err(error) = agent.resolver.lookup.declared(directory)
@@ -336,6 +337,7 @@ impl Check {
         backend: Backend,
         deadline: Instant,
     ) -> bool {
+        // This is false for a configuration that does not load.
         let must_be_encrypted = || !diagnosis::reads_unencrypted(agent, directory);
 
         if backend.is_local() {
@@ -408,10 +410,8 @@ impl Check {
     /// Whether `directory` is Terragrunt's copy of a module, and the command has run in it. On each
     /// run, Terragrunt regenerates files in its copy, or creates a temporary one.
     fn is_refreshed_copy(&self, directory: &Path) -> bool {
-        if !directory
-            .ancestors()
-            .any(|parent| parent.join(MARKER).exists())
-        {
+        let has_marker = |parent: &Path| parent.join(MARKER).exists();
+        if !directory.ancestors().any(has_marker) {
             return false;
         }
         if self.is_new(directory) {
@@ -485,7 +485,7 @@ fn left_unencrypted(modules: BTreeSet<String>) -> Option<TofuError> {
 }
 
 /// Terraform 1.11 records its version with the saved backend, which OpenTofu 1.11 does not. For a
-/// release that differs, a wrong answer changes only which remote states are read.
+/// release that differs, keyhost may read a remote state needlessly, or miss an unencrypted one.
 fn is_from_terraform(data_directory: &Path) -> bool {
     let bytes = file::read(&data_directory.join(STATE_FILE), 4 << 20).unwrap_or_default();
     serde_json::from_slice::<Value>(&bytes)
