@@ -66,8 +66,8 @@ pub struct Inventory<'a> {
     /// Caches the contents of the files that were read, because a pipe can be read only once.
     context: Context,
     options: Box<OptionsFactory<'a>>,
-    /// The agents' servers. Modules whose commands start from the same keyhost configuration
-    /// share one, so that each secret is read once.
+    /// One server for each *starting configuration*: the one that `options` gives for a module's
+    /// directory. Modules that have the same one share its server, so each secret is read once.
     servers: Vec<Server>,
     key_versions: CurrentVersions,
     /// Limits the inventory to the states of this team key file.
@@ -285,10 +285,11 @@ impl<'a> Inventory<'a> {
             .ok()
     }
 
-    /// How the states of an entry, in any workspace, use a team key file.
+    /// Whether an entry's states, in any workspace, get a team key file from their own
+    /// configuration, from a parent's, or not at all. Commands use this to select entries.
     ///
-    /// An entry that cannot be resolved might use the file. It counts as [`KeyFileUse::Own`] (its
-    /// own configuration has the file), so that commands report the entry and do not skip it.
+    /// An entry that cannot be resolved might use the file. It counts as [`KeyFileUse::Own`], so
+    /// that commands report the entry and do not skip it.
     pub(crate) fn use_of(&mut self, entry: &Entry, file: SelectedFile<'_>) -> KeyFileUse {
         self.try_use_of(entry, file).unwrap_or(KeyFileUse::Own)
     }
@@ -306,18 +307,16 @@ impl<'a> Inventory<'a> {
         let agent = self.servers[server].agent();
         let config = &unit.loaded.config;
 
-        // With `file = "${var.env}.team"`, another value of the variable could select the key file,
-        // so any such attribute normally counts as a use. The value is settled only if the
-        // location's `var_files` supply variables, and no workspace can change the result. A gap is
-        // about another location, which may have any of the module's keys.
-        //
-        // `file` may also depend on a variable that the `var_files` do not set. Counting that as a
-        // use would find no more states, because each one is then judged by this command's value.
-        let has_settled_values = matches!(entry.verdict, Verdict::Covered(_))
-            && entry.gaps.is_empty()
-            && config.depends_on_location()
-            && !config.depends_on_workspace();
-        let values = if has_settled_values {
+        // `file = "${var.env}.team"` names a key file that depends on a value. If the location's
+        // `var_files` supply the variables and the workspace plays no part, its states all have
+        // the current value. Otherwise another value could select `file`, so any value counts.
+        // The `var_files` need not set every variable: the rest have this command's values, which
+        // are the same for each state.
+        let has_declared_values = || config.depends_on_location() && !config.depends_on_workspace();
+        // A gap is about another location, which may have any of the module's keys.
+        let is_fully_known = matches!(entry.verdict, Verdict::Covered(_)) && entry.gaps.is_empty();
+
+        let values = if is_fully_known && has_declared_values() {
             FileValues::Current
         } else {
             FileValues::Any

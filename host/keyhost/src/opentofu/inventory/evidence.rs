@@ -8,8 +8,8 @@
 //! 3. The *saved* backend, which `tofu init` recorded in `.terraform`.
 //! 4. Local states that have not been moved to the backend yet.
 //!
-//! If the evidence suggests further locations, the result has a [`Gap`]. If it yields no location
-//! at all, that is an error.
+//! A [`Gap`] is a sign of further locations. A module's gap always counts, and a location's own
+//! only once a command has opened it. If 2 and 3 yield no location, `locations_of_block` fails.
 
 mod advice;
 mod gaps;
@@ -33,13 +33,14 @@ use crate::opentofu::state_resolution::site::{Location, ModuleInputs, Site, Stat
 /// The cause of the gap for a saved backend that is none of the known locations.
 const INITIALIZED_ELSEWHERE: &str = "it is initialized with a location that is not declared";
 
+/// What is known about one module. The submodules add the methods for each kind of evidence.
 pub(crate) struct Evidence<'a> {
     pub(crate) module: ModuleInputs<'a>,
     pub(crate) declared: &'a Declared,
     pub(crate) environment: &'a Environment,
     /// The files for `-backend-config` that no declaration uses, relative to the module.
     pub(crate) backend_files: &'a [String],
-    /// The backend files of environments in which only other modules are declared.
+    /// Backend files that only other modules declare: `prod.hcl`, beside a `dev.hcl` that all use.
     pub(crate) shared_files: &'a [String],
     /// The module's paths through symbolic links.
     pub(crate) links: &'a [PathBuf],
@@ -68,8 +69,7 @@ impl Evidence<'_> {
             for location in &mut locations {
                 if let Some(absent) = self.absent_state_gap(location) {
                     // A location has room for one gap, so an earlier one moves to the module.
-                    let displaced = location.gap.replace(absent);
-                    gaps.extend(displaced);
+                    gaps.extend(location.gap.replace(absent));
                 }
             }
         }
@@ -135,8 +135,8 @@ impl Evidence<'_> {
             && (is_in_location(workspace::DEFAULT) || is_in_location("other"))
     }
 
-    /// Completes the `locations` that are the `saved` backend with the settings that it adds.
-    /// Returns that backend if it is none of them.
+    /// Completes the `locations` that have the same states as the `saved` backend (`is_at`).
+    /// Returns that backend if there is no such location.
     fn match_saved<'b>(
         &self,
         locations: &mut [Location],
@@ -148,10 +148,10 @@ impl Evidence<'_> {
 
         for location in locations.iter_mut() {
             if is_saved(location) {
-                // The location is the same, but the saved backend may add credentials and options.
+                // Saved credentials and options stay apart until `tofu` confirms they are current.
                 location.with_saved = location.site.backend.with_saved(saved);
             } else if !has_exact_match {
-                // The saved connection string belongs to no other location.
+                // No location claims the saved connection string, and this one may lack its own.
                 self.adopt_connection_string(&mut location.site.backend, saved);
             }
         }

@@ -4,8 +4,8 @@
 //! block that omits its `key` or uses a variable can stand for many. keyhost then covers those that
 //! it knows to be real, and reports a [`Gap`]: a sign that it has missed states. It knows of two:
 //!
-//! - The *chosen* backend, whose settings come from Terragrunt, or from a `-backend-config` option
-//!   or a variable that was given to this command.
+//! - The *chosen* backend, whose settings come from Terragrunt, from `-backend-config` in
+//!   `TF_CLI_ARGS_init`, or from a variable that was given to this command.
 //! - The *saved* backend, which `tofu init` recorded in `.terraform`.
 
 use std::collections::BTreeSet;
@@ -44,9 +44,12 @@ impl Evidence<'_> {
             locations.push(self.location(backend.clone(), StateVariables::default()));
         }
 
-        if let Some(saved) = self.match_saved(&mut locations, saved) {
-            self.refuse_contradiction(chosen.as_ref(), saved)?;
-            locations.push(self.saved_location(saved)?);
+        // The saved backend becomes a location of its own only if it is not the inferred one.
+        let mut extra_saved_index = None;
+        if let Some(unmatched) = self.match_saved(&mut locations, saved) {
+            self.refuse_contradiction(chosen.as_ref(), unmatched)?;
+            extra_saved_index = Some(locations.len());
+            locations.push(self.saved_location(unmatched)?);
         }
 
         // An unused backend file says more precisely what is missing than a `cause` does.
@@ -54,8 +57,7 @@ impl Evidence<'_> {
             Some(_) => None,
             None => self.undeclared_file_gap(&locations),
         };
-        let saved_index = locations.iter().position(|location| location.may_be_stale);
-        let gap = match (inferred, saved_index) {
+        let gap = match (inferred, extra_saved_index) {
             (Inferred::Unknown { cause }, None) => {
                 let suggestion = self.suggest_completion();
                 return Err(self.unknown_location(cause, suggestion).into());
@@ -88,8 +90,8 @@ impl Evidence<'_> {
 
     /// Evaluates the `backend` block. Also returns the chosen backend, which may be incomplete.
     fn infer(&self, saved: Option<&Backend>) -> Result<(Inferred, Option<Backend>)> {
-        // For a unit, `init` is the `tofu init` command that keyhost saw Terragrunt run. Terragrunt
-        // runs none if the saved backend is up to date.
+        // `init` has a module's `TF_CLI_ARGS_init`, or the `tofu init` command that Terragrunt ran
+        // for a unit. Terragrunt runs none if the saved backend is up to date.
         let init = self.module.init;
         let has_skipped_init = self.is_unit && init.arguments().is_empty();
         if has_skipped_init && let Some(saved) = saved {
@@ -112,7 +114,8 @@ impl Evidence<'_> {
         let is_chosen = self.is_unit || has_options || self.is_given(&variables);
         let chosen = is_chosen.then(|| backend.clone());
 
-        // keyhost refuses to open a backend that receives plaintext, whichever location it has.
+        // Terragrunt supplies all of a unit's settings, so none are left to vary. And keyhost
+        // refuses to open a backend that receives plaintext, whichever location it has.
         let doubt = if self.is_unit || !has_block || backend.receives_plaintext() {
             None
         } else if has_options {
@@ -133,18 +136,14 @@ impl Evidence<'_> {
 
     /// Whether `-var`, `TF_VAR_name` or a variables file in the inputs sets one of `variables`.
     fn is_given(&self, variables: &BTreeSet<String>) -> bool {
-        let ModuleInputs {
-            inputs, context, ..
-        } = self.module;
+        let inputs = self.module.inputs;
+        let context = self.module.context;
 
         let values = inputs.values.iter().chain(&inputs.module_environment);
-        let in_files = inputs
-            .files
-            .iter()
-            .flat_map(|path| context.variables_in(path));
+        let in_files = inputs.files.iter().map(|path| context.variables_in(path));
         values
             .map(|(name, _)| name.clone())
-            .chain(in_files.flatten())
+            .chain(in_files.flatten().flatten())
             .any(|name| variables.contains(&name))
     }
 
@@ -177,9 +176,8 @@ impl Evidence<'_> {
                 working,
                 ..self.module
             };
-            linked
-                .backend(&Declaration::default())
-                .is_ok_and(|(other, _)| !backend.covers(&other))
+            let evaluated = linked.backend(&Declaration::default());
+            evaluated.is_ok_and(|(other, _)| !backend.covers(&other))
         })
     }
 }

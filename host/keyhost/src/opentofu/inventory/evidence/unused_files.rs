@@ -6,8 +6,11 @@
 //! comes with a [`Suggestion`] of what to declare or exclude.
 //!
 //! To judge a file that no declaration uses, keyhost adds it to a declaration and evaluates the
-//! backend again. The file is harmless if that leads to a declared location. A backend file is added
-//! to the module's first declaration, and a variables file to one whose `var_files` are beside it.
+//! backend again. The file is harmless if that leads to a declared location. There are three kinds:
+//!
+//! - `backend_files`, which the scan found unused. Each is added to the first declaration.
+//! - `shared_files`, which only other modules declare. They are added in the same way.
+//! - Variables files, which are found here. Each is added to a declaration with one beside it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -47,10 +50,8 @@ impl Evidence<'_> {
             .filter(|file| !self.declared.excludes(file))
             .filter_map(Unreadable::at)
             .map(|file| {
-                self.gap(Sign::UnreadableFile(
-                    file,
-                    self.suggest(ModuleBlockContent::Empty),
-                ))
+                let suggestion = self.suggest(ModuleBlockContent::Empty);
+                self.gap(Sign::UnreadableFile(file, suggestion))
             })
             .collect()
     }
@@ -108,13 +109,8 @@ impl Evidence<'_> {
                 && !variables.is_empty()
             {
                 for file in files {
-                    let mut names = self
-                        .module
-                        .context
-                        .variables_in(&file)
-                        .into_iter()
-                        .flatten();
-                    if names.any(|name| variables.contains(&name)) {
+                    let names = self.module.context.variables_in(&file).unwrap_or_default();
+                    if names.iter().any(|name| variables.contains(name)) {
                         unused.entry(file).or_insert(declaration);
                     }
                 }
@@ -123,6 +119,7 @@ impl Evidence<'_> {
         unused
     }
 
+    /// The files with the same directory and extension as those `var_files` that are in the module.
     fn beside_var_files(&self, declaration: &Declaration) -> BTreeSet<PathBuf> {
         let source = self.module.source;
         declaration
@@ -134,6 +131,7 @@ impl Evidence<'_> {
             .collect()
     }
 
+    /// Whether `declaration` evaluates to a backend with the same states as a declared location.
     fn leads_to_declared(&self, declaration: &Declaration, locations: &[Location]) -> bool {
         let Ok((backend, _)) = self.module.backend(declaration) else {
             return false;
@@ -146,7 +144,7 @@ impl Evidence<'_> {
     }
 
     /// For a module without a declaration, the gap of the first backend file that contradicts the
-    /// `locations`. Its advice to declare each location applies to the other files too.
+    /// `locations` of its `backend` block and of `tofu init`. Its advice covers the other files.
     ///
     /// A wrapper may have added settings to a file's, so the file need only be part of a location.
     pub(super) fn undeclared_file_gap(&self, locations: &[Location]) -> Option<Gap> {
