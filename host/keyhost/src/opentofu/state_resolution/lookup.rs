@@ -4,8 +4,8 @@
 //! *source directory*: its own, or the original unit if Terragrunt runs a copy
 //! ([`Lookup::origin`]). It goes up to the top of the repository ([`Lookup::candidates`]), and the
 //! nearest file that encrypts wins ([`Lookup::choose`]). The `states` blocks of all those files
-//! apply ([`Lookup::declared`]). If the lookup sees a file that may be meant for the module, but
-//! cannot use it, it fails rather than risk the wrong key.
+//! apply ([`Lookup::declared`]). If the search reaches a file that it cannot use, such as one that
+//! a sparse checkout omits, it fails: the next file up could have the wrong key.
 //!
 //! The *starting configuration* is the one for the directory where the user ran keyhost, or the one
 //! that `--config` or `KEYHOST_CONFIG` names. Outside Git, the search ends at its directory.
@@ -76,7 +76,7 @@ impl Lookup {
         }
     }
 
-    /// An enabled lookup in this process's environment, with `start` as the starting configuration.
+    /// A lookup that searches, in this process's environment, from the configuration `start`.
     pub(super) fn searching_from(start: &Path) -> Self {
         Self::new(Environment::current(), Some(start), true)
     }
@@ -95,13 +95,11 @@ impl Lookup {
         self.start.as_deref()
     }
 
-    /// The root of the repository that contains the `start` configuration. If there is no
-    /// `start` or lookup is disabled, the root of the repository that contains `PWD`.
-    /// Outside a repository, returns the configuration's directory or `PWD` itself.
+    /// The root of the repository that contains the starting configuration, or that contains `PWD`
+    /// if there is none or the user named it. Outside a repository, that directory itself.
     pub(crate) fn top(&self) -> PathBuf {
-        // Use `PWD` instead of the working directory, because `PWD` still names the directory in
-        // which the user started Terragrunt. Without `PWD`, `canonical` gives the working
-        // directory.
+        // Unlike the working directory, `PWD` still names the directory in which the user started
+        // Terragrunt. Without `PWD`, `canonical` gives the working directory.
         let started_in = Path::new(self.environment.get("PWD").unwrap_or_default());
         let directory = match self.start() {
             Some(config) if self.searches_for_configs => directory_of(config),
@@ -114,7 +112,7 @@ impl Lookup {
         Arc::clone(lock(&self.tree).get_or_insert_with(|| Arc::new(Tree::read(&self.top()))))
     }
 
-    /// The result of [`Lookup::tree`], if a check has needed it.
+    /// The tree, if a check has read it. Only then are its [`Lookup::omissions`] worth a warning.
     pub(crate) fn used_tree(&self) -> Option<Arc<Tree>> {
         lock(&self.tree).clone()
     }
@@ -369,7 +367,8 @@ impl Lookup {
         }
 
         // A label such as `module "svc/*"` also matches child modules. They have no `backend`
-        // block, so `backend_config` cannot apply to them.
+        // block, so `backend_config` cannot apply to them. A declaration that names its own
+        // `backend` needs no such block.
         declared.locations.retain(|location| {
             let needs_block = location.is_pattern()
                 && location.backend.is_none()
@@ -377,9 +376,9 @@ impl Lookup {
             !needs_block || !matches!(BackendBlock::read(source), Ok(None))
         });
 
-        // A block with `var_files` names this module, but its file patterns match nothing there, so
-        // it declares no location. All the module's locations would then get the key that the
-        // variables' defaults select.
+        // A block with `var_files` names this module, but no block has yielded a location for it,
+        // as when their file patterns match nothing there. All the module's locations would then
+        // get the key that the variables' defaults select.
         if let Some(block) = block_with_variables
             && declared.locations.is_empty()
             && !declared.is_excluded
@@ -433,7 +432,7 @@ impl Lookup {
     }
 }
 
-/// Whether the `states` block of `config` has `var_files` for the module in `source`.
+/// Whether `config` has a valid `states` block with `var_files` for the module in `source`.
 fn declares_variables(config: &Path, source: &Path) -> bool {
     let modules = States::read(config).unwrap_or_default().modules;
     let Ok(path) = source.strip_prefix(config.with_file_name("")) else {

@@ -33,7 +33,7 @@ use crate::paths::{canonical, module_name, repository, shown};
 
 /// What lies between a module and the configuration that encrypts its state.
 pub(crate) struct PassedOver {
-    /// The warning about the nearest file that would select another key.
+    /// The warning about a passed-over configuration, or else about the nearest unused key file.
     pub(crate) warning: Option<Message>,
     /// Whether the configuration in use, or one that it passes over, sets `strict`.
     pub(crate) is_strict: bool,
@@ -42,7 +42,8 @@ pub(crate) struct PassedOver {
 }
 
 impl PassedOver {
-    /// Searches the absolute directory `module` and its parents, as far as the lookup would.
+    /// Searches the absolute directory `module` and its parents, as far as the lookup would. Like
+    /// the lookup, it starts outside any `.terragrunt-cache` or `.terraform` directory.
     pub(crate) fn find(providers: &KeyProviders<'_>, module: &Path) -> Self {
         let config = providers.config;
         let own_directory = canonical(config.directory());
@@ -84,9 +85,8 @@ impl PassedOver {
                 break;
             }
 
-            // An unused key file beside the configuration in use does not suggest a missing one.
-            // The search goes on, because a passed-over configuration above replaces this warning.
-            // Reaching the key in use does not, since this key file is still nearer.
+            // A key file beside the configuration in use does not suggest a missing `keyhost.hcl`.
+            // The search goes on, and only a passed-over configuration above replaces this warning.
             if key_file.is_file() && directory != own_directory && found.warning.is_none() {
                 found.warning = Some(about_key_file(&module, &key_file));
             }
@@ -156,8 +156,8 @@ fn has_same_block(
     let descriptor = providers.blocks.descriptor(block)?;
     let attributes = other.decode_plain(block, &descriptor)?;
 
-    // `other` got its values from `own`, but in real use its own `var_files` would replace them.
-    // The comparison then means nothing, unless `own` too has the variable from `var_files`.
+    // `other` has *borrowed* variable values from `own`. If the module's `var_files` would replace
+    // one in real use, equal attributes prove nothing, unless `own` too has it from `var_files`.
     let mut borrowed = other.variables_of(block, |name| attributes.contains_key(name));
     borrowed.retain(|name| !own.is_set_by_location(name));
     let locations = Lookup::searching_from(path).declared(module)?.locations;

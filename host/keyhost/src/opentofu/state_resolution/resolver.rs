@@ -4,8 +4,9 @@
 //!
 //! 1. The caller's directory and arguments give the [`Site`], a module with one set of backend
 //!    settings, and the workspace.
-//! 2. The nearest `keyhost.hcl` above the module that encrypts is evaluated for them. If there is
-//!    none, the *starting configuration*, which keyhost loaded when the user ran it, may apply.
+//! 2. The nearest `keyhost.hcl` above the module that encrypts is evaluated for them. If none
+//!    encrypts, [`Lookup::choose`] takes one of the others. If there is no file at all, the
+//!    *starting configuration* applies: `loader.root`, unless a nested command has its own.
 //! 3. The command is refused if it could write a state that has another key.
 //!
 //! This module also lists the other configurations that may have encrypted a unit's state, and
@@ -98,8 +99,7 @@ impl Resolver {
         let load = |path: &Path| self.loader.load(path, workspace, &site.variables);
         let start = lookup.start().unwrap_or(&self.loader.root.path);
 
-        // `choose` fails at an unusable candidate. If no candidate encrypts, it still returns one,
-        // so `None` means that there are no candidates.
+        // An unusable candidate is an error, and `None` means that there is no candidate.
         let nearest = lookup.choose(self.candidates(lookup, &site), |path| {
             // In Terragrunt's temporary worktree, a configuration may lack an untracked file that
             // it needs. An identical original can then take its place, whatever the error was.
@@ -151,7 +151,7 @@ impl Resolver {
         Err(ConfigError::new(message).into())
     }
 
-    /// The configurations that [`Resolver::resolve`] may load for a caller, nearest first.
+    /// A caller's candidates, nearest first, and `lookup`'s start: the files to check for changes.
     pub(crate) fn configs_for(&self, lookup: &Lookup, caller: &Caller) -> Vec<PathBuf> {
         self.site(lookup, caller)
             .into_iter()
@@ -163,16 +163,16 @@ impl Resolver {
 
     fn candidates(&self, lookup: &Lookup, site: &Site) -> Vec<Result<PathBuf>> {
         match site.origin {
-            // A `keyhost.hcl` in Terragrunt's copy of the unit is not trusted, because it may have
-            // come with the module's source.
+            // This is Terragrunt's copy of a unit whose original was not found. A `keyhost.hcl` in
+            // the copy is not trusted, because it may have come with the module's source.
             Origin::UnknownUnit => Vec::new(),
             _ => lookup.candidates(site.source()),
         }
     }
 
-    /// The other configurations that may have encrypted a unit's data: those of its parent
-    /// directories, and the one that the command started with, both in its current version and as
-    /// first loaded. One that does not load has no key to try, and is left out.
+    /// The other configurations that may have encrypted a unit's data: those above it, the starting
+    /// one (now and as first loaded), and for a Terragrunt dependency all in the repository. One
+    /// that does not load has no key to try, and is left out.
     pub(crate) fn predecessors(&self, lookup: &Lookup, unit: &Unit) -> Vec<Arc<Loaded>> {
         let mut paths: Vec<_> = self
             .candidates(lookup, &unit.site)

@@ -4,6 +4,9 @@
 //! `tofu apply -state=../prod/terraform.tfstate`. It would use its own key, which may have other
 //! readers than that of `prod`. So a file that is a module's state or backup may be written only
 //! with the key that its *owner* has: that module, with that workspace and backend location.
+//!
+//! A [`Site`] is one backend location of a module or Terragrunt unit. `tofu` runs in its `working`
+//! directory, which may be Terragrunt's copy of `source()`, where the user runs commands.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -107,20 +110,17 @@ impl StatePaths {
     /// # Errors
     /// If the file is a state or a state's backup, and that state has another key.
     pub fn check_write(&self, file: &Path, config: &Config, workspace: &str) -> Result<()> {
-        let Some(Mismatch {
-            subject,
-            site,
-            workspace,
-        }) = self.mismatch(file, config, workspace)?
-        else {
+        let Some(mismatch) = self.mismatch(file, config, workspace)? else {
             return Ok(());
         };
 
-        let advice = match subject {
+        let site = mismatch.site;
+        let advice = match mismatch.subject {
             Subject::Module => format!("run the command in {}", module_name(site.source())),
-            Subject::Workspace => format!("set TF_WORKSPACE={}", sanitize(&workspace)),
+            Subject::Workspace => format!("set TF_WORKSPACE={}", sanitize(&mismatch.workspace)),
             Subject::Location => {
-                // Inside the module, the `var_files` of the location in use would override these.
+                // The user should repeat the command with the owner's `var_files`, from another
+                // directory: in the module, those of the location in use would override them.
                 let mut advice = "outside the module, pass".to_owned();
                 for path in &site.variables.files {
                     advice.push_str(" --var-file ");
@@ -130,7 +130,7 @@ impl StatePaths {
             }
         };
 
-        let subject = subject.name();
+        let subject = mismatch.subject.name();
         Err(failure(message!(
             "{} belongs to another {subject}, which has its own key",
             shown(file),
