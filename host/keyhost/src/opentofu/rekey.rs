@@ -4,9 +4,12 @@
 //! all in one process and without starting a provider. It writes an unchanged state if a fallback
 //! decrypted it, which [`Access::Rewrite`] ensures.
 //!
-//! A rewrite changes only the key, and can be undone. So it starts with a [snapshot], which
-//! refuses the loss of a field, and a complete copy exists until the result has been read back: a
-//! [`LocalCopy`] that then replaces the file, or a [`SpareCopy`] of a remote state.
+//! A rekey must change only the key, and never lose the state. So it has these steps:
+//!
+//! 1. Determine the [`Goal`]: the encryption that the state must get.
+//! 2. Take a [snapshot], which fails if `tofu` would drop a field, and check the new key with it.
+//! 3. Have `tofu` write: to a [`LocalCopy`] of a file, or to a remote state with a [`SpareCopy`].
+//! 4. Read the result back. Only then is the file replaced, or the spare copy deleted.
 //!
 //! `tofu` gets its keys from keyhost's *agent*, which thereby sees which method decrypts the state,
 //! and can refuse a write. A [`Unit`] is one state with its configuration.
@@ -233,7 +236,7 @@ impl Module<'_> {
             .is_ok_and(|current| Arc::ptr_eq(&current.loaded, &unit.loaded))
     }
 
-    /// Leaves the file `state` untouched until a rewritten copy has been read back.
+    /// Rewrites a copy of the file `state`. [`LocalCopy`] locks the original until it replaces it.
     fn rekey_local(
         &self,
         workspace: &str,
@@ -300,7 +303,7 @@ impl Module<'_> {
             };
 
             let (error, may_retry) = match self.write(workspace, &intent, &snapshot, lock_timeout) {
-                // Someone else has deleted the state since the snapshot.
+                // This rekey has written nothing, so someone else has deleted the state.
                 Ok(Write::NoState) if replaced.is_none() => return Ok(None),
                 // The backend may have lost the state through an earlier attempt's write.
                 Ok(Write::NoState) => (RekeyError::NotVerified.into(), true),
@@ -422,8 +425,7 @@ impl Module<'_> {
         })
     }
 
-    /// Determines the encryption that the state must get. A new key is created here, before `tofu`
-    /// takes the lock, because creating it may prompt the user.
+    /// Creates any new key here, before `tofu` takes the lock, because that may prompt the user.
     fn goal(&self, unit: &Unit) -> Result<Goal> {
         let agent = self.runner.agent();
         let migration = &self.runner.migration;
@@ -434,8 +436,8 @@ impl Module<'_> {
         let named = match decide(providers, &TargetName::State, &alone, migration)?.writer() {
             Key::Own(named) if !matches!(named.method, Method::Unencrypted) => named.clone(),
             Key::Other(method) => return Ok(Goal::Other(method.clone())),
-            // The configured method is `unencrypted`. The decision was made without other
-            // configurations, so no `Relative` occurs.
+            // The configured method is `unencrypted`. A `Relative` is another configuration's key,
+            // which cannot occur because `alone` lists no other configurations.
             Key::Own(_) | Key::Relative(..) => return Ok(Goal::Other(OtherMethod::Unencrypted)),
         };
 
@@ -496,17 +498,13 @@ impl Module<'_> {
             &address,
         ];
 
-        let agent = self.runner.agent();
+        let watches = &self.runner.agent().watches;
         let watch = Watch::Allow {
             fields: snapshot.fields.clone(),
             loaded: Arc::clone(&intent.loaded),
         };
-        let (write, _recorded_fields) =
-            agent
-                .watches
-                .apply(&self.directory(), workspace, watch, || {
-                    self.observe(workspace, &writing, &arguments, lock_timeout)
-                });
+        let run = || self.observe(workspace, &writing, &arguments, lock_timeout);
+        let (write, _recorded_fields) = watches.apply(&self.directory(), workspace, watch, run);
         let write = write?;
 
         if write.refusals.changed_configuration {

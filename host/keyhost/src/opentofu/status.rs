@@ -1,17 +1,18 @@
 //! Reports how a state in its backend is encrypted, and how that differs from the configuration.
 //!
-//! keyhost has `tofu` read the state, and sees which method decrypts it and which metadata the key
-//! providers stored. Each difference is one of [`Status::problems`], such as a fallback key or
-//! other *readers* (those who can decrypt it). [`Status::needs_rekey`] counts all but two kinds:
+//! [`Module::status`] has `tofu` read the state, and sees which method decrypts it and which
+//! metadata the key providers stored. Each step then adds to one [`Status`], in this order:
 //!
-//! - Entries of a team's key file that need an outdated KMS key version.
-//! - Settings that would accept forged data.
+//! 1. `compare` adds a problem for each difference, such as other *readers* (who can decrypt).
+//! 2. `review_rekey` replaces the advice to rekey where that would fail or give the wrong key.
+//! 3. `review_team` adds key file entries with an outdated KMS key version. Step 2's advice stays.
+//! 4. `review_fallbacks` adds settings that would accept forged data.
 //!
-//! A problem counts even if a rekey cannot fix it yet, so that `status --check` fails. For some of
-//! these, [`Status::instead_of_rekey`] has other advice.
+//! [`Status::needs_rekey`] counts every problem except those entries and settings, even one that a
+//! rekey cannot fix yet, so that `status --check` fails.
 //!
 //! A *generation* is one version of a team key's secret. A *drill* (`--recovery-identity`) tests
-//! only that the offline recovery key decrypts the state.
+//! that the offline recovery key decrypts the state, and omits the comparison and step 4.
 
 pub(super) mod own_block;
 
@@ -82,7 +83,7 @@ pub struct Status {
     #[doc(hidden)]
     #[serde(skip)]
     pub unrecorded_versions: Vec<String>,
-    /// The key providers whose block may name another master key than the state needs.
+    /// The key providers shown as "master key not compared": their block may name another one.
     #[doc(hidden)]
     #[serde(skip)]
     pub uncompared_keys: Vec<String>,
@@ -148,6 +149,13 @@ pub struct TeamStatus {
     is_retired: bool,
 }
 
+impl TeamStatus {
+    fn outdated_entries(&self) -> impl Iterator<Item = String> {
+        let entries = self.member_versions.iter();
+        entries.filter_map(MemberVersion::problem)
+    }
+}
+
 impl Module<'_> {
     /// Reads the state of a workspace and compares it with the configuration. Nothing is written.
     /// In a [recovery drill](crate::tofu::Encryption::recovery_drill), it checks only that the
@@ -179,8 +187,7 @@ impl Module<'_> {
         Ok(status)
     }
 
-    /// Adds the settings that would accept forged data, even if the workspace has no state, because
-    /// an attacker could plant one there. [`Status::fallback_problems`] says that they are last.
+    /// Applies even if the workspace has no state, because an attacker could plant one there.
     fn review_fallbacks(&self, unit: &Unit, providers: &KeyProviders<'_>, status: &mut Status) {
         let forgeable = fallbacks::forgeable(providers);
         let mut problems: Vec<_> = forgeable.iter().map(fallbacks::describe).collect();
@@ -191,9 +198,7 @@ impl Module<'_> {
         status.problems.extend(problems);
     }
 
-    /// Sets [`Status::instead_of_rekey`] if the usual advice, a rekey, would fail or could give the
-    /// state the wrong key. Also warns if the user's own `tofu` would select another key, and adds
-    /// a problem if `TF_ENCRYPTION` overrides the configured one.
+    /// Sets [`Status::instead_of_rekey`], and adds a problem if `TF_ENCRYPTION` overrides the key.
     fn review_rekey(
         &self,
         workspace: &str,
@@ -203,7 +208,8 @@ impl Module<'_> {
     ) -> Result<()> {
         let module = unit.site.source();
         let proof = status.proof(providers);
-        // A variable that selects the key, and may have another environment's value.
+        // This warns if the user's own `tofu` would select another key. It returns a variable that
+        // selects the key, and may have another environment's value.
         let doubtful_variable = review_inputs(self, providers, workspace, proof)?;
 
         // A nearer `keyhost.hcl` or key file, which this command passes over, may be meant for the
@@ -223,7 +229,6 @@ impl Module<'_> {
             return Ok(());
         }
 
-        // Only the first advice that applies is given.
         status.instead_of_rekey = if status.is_foreign {
             // With keyhost's key, the state could not be read in its own directory.
             Some(neighbour::advice(module))
@@ -262,11 +267,7 @@ impl Module<'_> {
         if let Some(team) = &mut status.team {
             let loaded = Team::load(providers, address)?;
             team.member_versions = member_versions(&loaded, providers, &self.runner.key_versions);
-            let problems = team
-                .member_versions
-                .iter()
-                .filter_map(MemberVersion::problem);
-            status.problems.extend(problems);
+            status.problems.extend(team.outdated_entries());
         }
 
         // A drill must work with nothing but the recovery key, so the key file need not load.
@@ -280,8 +281,7 @@ impl Module<'_> {
         Ok(())
     }
 
-    /// Reads a state and compares it with the configured key. This is the first step of
-    /// [`Module::status`], and `team retire` uses it without the others.
+    /// Reads a state and compares it with the configured key. `team retire` uses this step alone.
     pub(crate) fn compare(&self, workspace: &str, session: &Session) -> Result<Status> {
         let (mut status, read) = self.examine(workspace)?;
         if !status.exists {
@@ -301,14 +301,12 @@ impl Module<'_> {
 
         let decision = session.providers().decide(&TargetName::State)?;
         let should_be_encrypted = !decision.writer().is_plaintext();
-        if status.encrypted != should_be_encrypted {
-            let problem = if status.encrypted {
-                "the configuration leaves states unencrypted"
-            } else {
-                "anyone with access to the backend can read it"
-            };
-            status.problems.push(problem.to_owned());
-        }
+        let problem = match (status.encrypted, should_be_encrypted) {
+            (true, false) => Some("the configuration leaves states unencrypted"),
+            (false, true) => Some("anyone with access to the backend can read it"),
+            _ => None,
+        };
+        status.problems.extend(problem.map(str::to_owned));
 
         if status.method.is_some() && has_added_fields(self, workspace)? {
             let problem = message!(
@@ -322,9 +320,8 @@ impl Module<'_> {
         if let Some((method, is_primary)) = &read.method
             && !is_primary
         {
-            status
-                .problems
-                .push(format!("only the fallback {method} decrypts it"));
+            let problem = format!("only the fallback {method} decrypts it");
+            status.problems.push(problem);
         }
 
         // A list of recipients shows how the readers differ even if this user cannot decrypt.
@@ -373,7 +370,7 @@ impl Module<'_> {
         let location = self.location(workspace);
         // `tofu init` may have read the state already.
         if let Some(read) = self.take_first_read(workspace) {
-            return Ok((Status::of_existing(&read, location), read));
+            return Ok((Status::before_comparison(&read, location), read));
         }
 
         let encryption = &self.encryption(Access::ReadOnly, Migration::None);
@@ -390,13 +387,12 @@ impl Module<'_> {
         if !read.process.succeeded && read.failure.is_none() && !read.has_unencrypted_state() {
             return Err(read.error("tofu failed to read the state").into());
         }
-        Ok((Status::of_existing(&read, location), read))
+        Ok((Status::before_comparison(&read, location), read))
     }
 }
 
 /// Whether a guard file or the module's own `encryption` block keeps plain `tofu` from writing
-/// plaintext. `working` is where `tofu` runs, so a guard that Terragrunt copies or generates
-/// counts.
+/// plaintext. `working` is where `tofu` runs, so a guard that Terragrunt puts there counts.
 fn is_guarded(working: &Path) -> bool {
     guard::is_active(working)
         || guard::own_method(&Outline::read(working, &Inputs::default())).is_some()
@@ -426,8 +422,7 @@ fn may_use_other_key(providers: &KeyProviders<'_>, block: &Address) -> Result<bo
 }
 
 impl Status {
-    /// What `read` shows about a state, before it is compared with the configuration.
-    fn of_existing(read: &Observed, location: String) -> Self {
+    fn before_comparison(read: &Observed, location: String) -> Self {
         let providers = read
             .stored
             .keys()
@@ -440,17 +435,13 @@ impl Status {
             readers: Readers::of(&read.stored),
             problems: Vec::from_iter(read.failure.clone()),
             location,
-            has_other_key: read
-                .method
-                .as_ref()
-                .is_some_and(|(_, is_primary)| !is_primary),
+            has_other_key: matches!(read.method, Some((_, is_primary)) if !is_primary),
             ..Self::default()
         }
     }
 
-    /// Whether the state's only problem is that this user cannot decrypt it. That can result from a
-    /// cancelled prompt or a missing key, so it does not show that the state differs from the
-    /// configuration.
+    /// Whether `problems` says only that this user cannot decrypt the state. A cancelled prompt or
+    /// a missing key can cause that, so the state may still match the configuration.
     #[doc(hidden)]
     pub fn is_only_undecryptable(&self) -> bool {
         self.is_undecryptable() && self.problems.len() == 1
@@ -460,17 +451,11 @@ impl Status {
         self.encrypted && self.method.is_none()
     }
 
-    /// Whether some of `problems` are the state's own, rather than those of its key file's entries
-    /// or of fallback settings.
+    /// Whether some of `problems` are the state's own, not its key file's or fallback settings'.
     #[doc(hidden)]
     pub fn needs_rekey(&self) -> bool {
-        let outdated_entries = self
-            .team
-            .iter()
-            .flat_map(|team| &team.member_versions)
-            .filter_map(MemberVersion::problem)
-            .count();
-        self.problems.len() > self.fallback_problems + outdated_entries
+        let outdated_entries = self.team.iter().flat_map(TeamStatus::outdated_entries);
+        self.problems.len() > self.fallback_problems + outdated_entries.count()
     }
 
     /// Whether the state has a retired generation of its team key.

@@ -31,10 +31,11 @@ enum BlockKind {
     /// It declares that method, as a block that keyhost generated does. It works with plain `tofu`,
     /// where nothing supplies the targets that it omits.
     Standalone,
-    /// It relies on the `TF_ENCRYPTION` of `keyhost exec`, so keyhost did not generate it.
+    /// It omits that method, which `keyhost exec` must supply. So keyhost did not generate it.
     NeedsExec,
 }
 
+/// Whether the configuration accepts one method of the block for a target.
 enum Judgement {
     Accepted,
     /// The target does not have it, or only as a forgeable fallback.
@@ -96,6 +97,7 @@ fn is_stale(
     kind: BlockKind,
 ) -> bool {
     let is_remote = matches!(name, TargetName::Remote(_));
+    // A *foreign* state's first key does not come from keyhost.
     let is_foreign_state = is_remote && methods.first() == Some(&OwnMethod::Other);
 
     methods.iter().enumerate().any(|(index, method)| {
@@ -110,10 +112,9 @@ fn is_stale(
         match judge(providers, name, method) {
             Judgement::Accepted => false,
             Judgement::Refused => true,
-            // Another module's state may need a key that this configuration lacks. So a remote
-            // state may have one first. It may fall back to one only if its first key is not from
-            // keyhost either, as while its owners change their passphrase: outsiders can already
-            // write that state.
+            // Another module's state may need a key that this configuration lacks, so a remote
+            // state may have one first. A foreign state may also fall back to one, as while its
+            // owners change their passphrase: people outside the team write that state anyway.
             Judgement::Unknown => !is_remote_primary && !is_foreign_state,
         }
     })
@@ -166,7 +167,6 @@ fn missing_targets(
         .collect()
 }
 
-/// Compares a method of the block with those that the configuration accepts for the target `name`.
 fn judge(providers: &KeyProviders<'_>, name: &TargetName, method: &OwnMethod) -> Judgement {
     let provider = match method {
         // The block only names the method, and `TF_ENCRYPTION` has to declare it.
@@ -196,11 +196,8 @@ fn judge(providers: &KeyProviders<'_>, name: &TargetName, method: &OwnMethod) ->
         Some(address) => key.own_provider() == Some(address),
         None => key.is_plaintext(),
     };
-    if decision
-        .readers
-        .iter()
-        .any(|key| !is_forgeable(key) && is_same(key))
-    {
+    let is_accepted = |key: &Key| !is_forgeable(key) && is_same(key);
+    if decision.readers.iter().any(is_accepted) {
         Judgement::Accepted
     } else {
         Judgement::Refused
