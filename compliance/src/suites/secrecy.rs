@@ -285,7 +285,8 @@ impl Call {
     fn failures(&self, context: &Context<'_>, requests: u64) -> Vec<Interruption> {
         // `variations` runs only once, and keeps its results.
         let varied = variations::results(context);
-        // It only notes a secret that may be an ordinary word. `find_leak` can tell the two apart.
+        // It only notes a secret that may be an ordinary word. That is still a leak if the main
+        // block shows it during an outage, so such a match is a reason to try the outages here.
         let is_unclear = varied.in_results.has_unclear_match || varied.in_log.has_unclear_match;
 
         let kinds = if !context.service.is_simulated() {

@@ -185,7 +185,7 @@ struct Releases<'a> {
 
 impl<'a> Releases<'a> {
     fn new(old_context: &Context<'_>, old: &'a Probe<'a>, new: &'a Probe<'a>) -> Self {
-        // `Tolerance` takes the URL segments that all generated blocks share for API constants.
+        // `Tolerance` needs the generated blocks to tell which URL segments are API constants.
         let generated = Generated::of(old_context);
         let sample = if old.uses_network()
             && let Ok((_, first)) = old_context.request_new_key()

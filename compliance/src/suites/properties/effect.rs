@@ -8,9 +8,10 @@
 //! 1. [`without_effect`] drops each attribute whose effect is shown in any way, or that the case
 //!    file declares in `no_effect`.
 //! 2. [`check`] judges the rest. An unfinished search or a network key provider (one that sends its
-//!    own requests, unlike a KMS component) gets a note. Otherwise [`doubt`] seeks a reason why the
-//!    component may still be correct. Without one, the attribute fails. With one,
-//!    `apply_declarations` demands `no_effect`, or only notes it for a version 1 case file.
+//!    own requests, unlike a KMS component) gets a note. An attribute of a failing example fails.
+//!    Otherwise [`doubt`] seeks a reason why the component may still be correct. Without one, the
+//!    attribute fails. With one, `apply_declarations` demands `no_effect`, or only notes it for a
+//!    version 1 case file, which has no declarations.
 
 use std::sync::atomic::Ordering;
 

@@ -39,7 +39,7 @@ impl BlockGrants {
         component: &KmsComponent,
         all: &[Service],
     ) -> Self {
-        // An older grant may record a `login`, which keyhost hides. Only that value is replaced.
+        // An older grant may record a `login` that keyhost hides from the component.
         let all = component.without_withheld(all);
         let mut own = all.clone();
         own.retain(|grant| may_belong_to(grant, address.name()));

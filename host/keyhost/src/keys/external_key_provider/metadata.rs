@@ -14,8 +14,8 @@
 //!
 //! [`unwrap`] flattens them into one entry for each provider, and records the layout in a
 //! [`Wrapping`]. To decrypt, follow it with `Wrapping::restore`. To rewrite the file with new
-//! metadata in the same layout, call `Wrapping::with_external` and then `Wrapping::wrap`. They only
-//! keep a copy under `COMMON_KEY`: `tofu` adds it when it writes through the agent.
+//! metadata in the same layout, call `Wrapping::with_external` and then `Wrapping::wrap`. That
+//! keeps a copy under `COMMON_KEY`, but adds none: `tofu` adds it when it writes through the agent.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -201,7 +201,7 @@ impl Wrapping {
             return false;
         }
 
-        // Another method's key shows a rename. A file from OpenTofu's own providers has no such key.
+        // Another method's key shows a rename. A file from OpenTofu's own providers has none.
         let was_renamed = self.keyhost.iter().any(|(key, _)| is_method_key(key));
         let has_common_copy = self
             .keyhost
@@ -214,6 +214,8 @@ impl Wrapping {
     ///
     /// - each provider's own entry, which is bare unless it is an `external` program's;
     /// - a wrapped copy of them all, under `agent_key` and each name that held such a copy before.
+    ///
+    /// Any other old entry is dropped.
     pub(crate) fn wrap(
         &self,
         mut metadata: StoredMetadata,

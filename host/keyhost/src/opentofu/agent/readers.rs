@@ -99,7 +99,7 @@ pub(crate) fn warn_about_readers(
 }
 
 /// Refuses a change of readers that `refuse_reader_changes` or a team key forbids. The server calls
-/// this for each request with `stored` metadata: that of the state's method, and its fallbacks.
+/// this for each key provider that gets `stored` metadata, because any may have the state's.
 pub(crate) fn check_readers(
     agent: &Agent,
     unit: &Unit,

@@ -39,7 +39,8 @@ pub(crate) struct ApprovedValues {
 impl ApprovedValues {
     /// Approves the values of the current wrap request.
     pub(crate) fn new(service: &Service, interface: &dyn Interface) -> Self {
-        // An exact version, such as "3", is always a string, so `add` approves it like any other.
+        // A version may be a string or an integer, so this reads both kinds of field. One that
+        // `fixes_version` accepts is a string, so `add` approves it like any other value.
         let versions = service
             .wrap_values()
             .into_iter()
