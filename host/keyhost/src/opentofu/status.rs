@@ -5,7 +5,8 @@
 //!
 //! 1. `compare` adds a problem for each difference, such as other *readers* (who can decrypt).
 //! 2. `review_rekey` replaces the advice to rekey where that would fail or give the wrong key.
-//! 3. `review_team` adds key file entries with an outdated KMS key version. Step 2's advice stays.
+//! 3. `review_team` adds a key file that this user cannot unlock, and its entries with an outdated
+//!    KMS key version. It keeps any advice from step 2.
 //! 4. `review_fallbacks` adds settings that would accept forged data.
 //!
 //! [`Status::needs_rekey`] counts every problem except those entries and settings, even one that a

@@ -83,8 +83,8 @@ impl<'a> Writer<'a> {
         blocks::format(self.blocks.into_body()).map(Zeroizing::new)
     }
 
-    /// Adds the targets that the command needs. If `tofu` could write a state without calling the
-    /// agent, a [`probe`] makes it call anyway, so that the agent can refuse.
+    /// Adds the targets that the command needs. With a wrapper's unencrypted states, or a migration
+    /// to OpenTofu's key providers, a [`probe`] makes `tofu` call the agent, which can then refuse.
     pub(super) fn add_targets(&mut self, targets: &'a [Target]) -> Result<()> {
         self.add_probe_if_needed()?;
 
