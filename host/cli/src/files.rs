@@ -43,11 +43,14 @@ pub(crate) fn save_edit(path: &Path, old: &str, new: &str) -> anyhow::Result<()>
     replace(path, new.as_bytes(), Access::Kept(0o600))
 }
 
-/// Writes a world-readable file, such as a report. Refuses a symbolic link outside `/dev`, because
-/// it may have come with a repository and could point anywhere.
+/// Writes a world-readable file, such as a report. Refuses a symbolic link, because it may have
+/// come with a repository and could point anywhere.
 pub(crate) fn publish(path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
+    // `/dev/stdout` and `/dev/fd/N` are the system's own links. Other directories below `/dev`, such
+    // as `/dev/shm`, can hold a repository.
+    let is_system_link = [Path::new("/dev"), Path::new("/dev/fd")].contains(&parent(path));
     ensure!(
-        !path.is_symlink() || path.starts_with("/dev"),
+        !path.is_symlink() || is_system_link,
         message!(
             "{} is a symbolic link",
             shown(path),
