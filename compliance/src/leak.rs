@@ -63,24 +63,31 @@ impl Public {
             return false;
         }
 
+        let is_shown = self.shown_in(text);
         self.is_whole_leak(text, secret)
             || secret
                 .windows(FRAGMENT)
                 .take(MAXIMUM_FRAGMENTS)
                 .flat_map(encodings)
-                .any(|needle| self.is_shown(text, &needle) && !self.stated.contains(&needle))
+                .any(|needle| is_shown(&needle) && !self.stated.contains(&needle))
     }
 
     /// Whether `text` shows all of `secret`, unless that is public. A credential that the component
     /// only sent needs this test, because it may contain an ID or other public text.
     pub(crate) fn is_whole_leak(&self, text: &str, secret: &[u8]) -> bool {
-        encodings(secret)
-            .iter()
-            .any(|needle| self.is_shown(text, needle))
+        let is_shown = self.shown_in(text);
+        encodings(secret).iter().any(|needle| is_shown(needle))
     }
 
-    fn is_shown(&self, text: &str, needle: &str) -> bool {
-        text.contains(needle) && !self.attributes.contains(needle)
+    /// A test of whether `text` has a needle that is in no plain attribute. The text may quote a
+    /// URL or a form, in which a secret is percent-encoded.
+    fn shown_in(&self, text: &str) -> impl Fn(&str) -> bool {
+        let decoded = percent_encoding::percent_decode_str(text).decode_utf8_lossy();
+        let has_escapes = decoded != text;
+        move |needle| {
+            (text.contains(needle) || has_escapes && decoded.contains(needle))
+                && !self.attributes.contains(needle)
+        }
     }
 }
 
