@@ -15,8 +15,8 @@ const FRAGMENT: usize = 12;
 pub(crate) const MINIMUM_LENGTH: usize = 8;
 
 /// The maximum number of fragments of one secret to search for, which bounds the time that a search
-/// takes.
-const MAXIMUM_FRAGMENTS: usize = 256;
+/// takes. It covers all of a JWT or of a 4096-bit RSA key.
+const MAXIMUM_FRAGMENTS: usize = 4096;
 
 /// How findings name a credential that the component sent.
 pub(crate) const CREDENTIAL: &str = "the credential of an `Authorization` header";
