@@ -79,13 +79,15 @@ fn creates_on_opening(backend: &Backend, workspace: &str) -> bool {
     }
 }
 
-/// Whether the command is a `tofu init` that offers to copy the local state to a new backend.
-fn copies_local_state(unit: &Unit, command: &CommandLine) -> bool {
+/// Whether the command is a `tofu init` that offers to copy a local state to a new backend. It
+/// copies those of all workspaces, whichever is selected.
+pub(super) fn copies_local_state(unit: &Unit, command: &CommandLine) -> bool {
     let current = &unit.site.backend;
     let keeps_location = || backend_after_command(unit).covers(current);
+    let has_state = |name: &String| current.has_local_state(name);
     command.words().first() == Some(&"init")
         && !keeps_location()
-        && current.has_local_state(&unit.workspace)
+        && current.local_workspaces().iter().any(has_state)
 }
 
 /// The backend that `-state` or `-state-out` selects in place of a local one.

@@ -39,6 +39,7 @@ use crate::opentofu::runner::messages::find_state;
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::runner::{Launch, Runner};
 use crate::opentofu::server::Server;
+use crate::opentofu::server::writes::copies_local_state;
 use crate::opentofu::state_resolution::backend::Backend;
 use crate::opentofu::state_resolution::command_line::CommandLine;
 use crate::opentofu::state_resolution::environment::Environment;
@@ -253,7 +254,7 @@ fn of_decrypted_state(
 
     // Only a command that stores data can change the readers. A `plan` without `-out` does not.
     if let Some(address) = writer(providers, &TargetName::State)
-        && command.stores_data()
+        && (command.stores_data() || copies_local_state(unit, command))
     {
         let changes = access_changes(stored, &agent.encryption_key(&session, &address)?.metadata);
         let proof = Proof::for_write(providers, &changes);
