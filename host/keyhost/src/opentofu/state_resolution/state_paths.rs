@@ -23,7 +23,7 @@ use super::lookup::Lookup;
 use super::site::{ModuleInputs, Site, StateVariables};
 use super::tree::Listing;
 use crate::error::{Result, failure};
-use crate::paths::{canonical, directory_of, module_name, shown, target};
+use crate::paths::{absolute, canonical, directory_of, module_name, shown, target};
 
 /// The local backends of a repository's modules.
 pub struct StatePaths {
@@ -213,20 +213,28 @@ impl StatePaths {
             let site = &self.sites[*position];
             let parent = file.parent()?.file_name().unwrap_or_default();
             let is_backup = file.extension() == Some("backup".as_ref());
-            let has_file = |workspace: &&str| {
-                let state = site.backend.state_path(workspace).unwrap_or_default();
+            let has_file = |workspace: &String| {
+                let state = resolved_state(&site.backend, workspace).unwrap_or_default();
                 state == file
                     || (is_backup && (state == stem || state == without_time))
                     || state.canonicalize().is_ok_and(|target| target == file)
             };
 
+            // If a link leads to the file, its directory may not have the workspace's name.
             let workspace = [workspace::DEFAULT]
                 .into_iter()
                 .chain(parent.to_str())
-                .find(has_file)?;
-            Some((site, workspace.to_owned()))
+                .map(str::to_owned)
+                .find(has_file)
+                .or_else(|| site.backend.local_workspaces().into_iter().find(has_file))?;
+            Some((site, workspace))
         })
     }
+}
+
+/// The path of a workspace's state, with the links to directories resolved.
+fn resolved_state(backend: &Backend, workspace: &str) -> Option<PathBuf> {
+    Some(absolute(Path::new("."), backend.state_path(workspace)?))
 }
 
 /// The paths of a backend's states, their targets if they are links, and the directory in which it
@@ -235,7 +243,7 @@ fn known_paths(backend: &Backend) -> BTreeSet<PathBuf> {
     backend
         .local_workspaces()
         .iter()
-        .filter_map(|workspace| backend.state_path(workspace))
+        .filter_map(|workspace| resolved_state(backend, workspace))
         .flat_map(|state| [canonical(&state), state])
         .chain(backend.workspace_directory().map(Path::to_owned))
         .collect()
