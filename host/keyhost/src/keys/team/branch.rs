@@ -66,16 +66,17 @@ pub(crate) fn check_removals(providers: &KeyProviders<'_>, address: &Address) ->
 }
 
 /// What the checkout lacks for encrypting `module`, for the first of these providers that lacks
-/// anything. It is not cached, because the user may fetch while an agent runs.
+/// anything. A certain result comes before an uncertain one, which `strict` would not refuse. It is
+/// not cached, because the user may fetch while an agent runs.
 pub(crate) fn outdated(
     providers: &KeyProviders<'_>,
     addresses: &[Address],
     module: &Path,
 ) -> Option<Outdated> {
-    let mut checkouts = addresses
+    addresses
         .iter()
-        .filter_map(|address| Checkout::of(providers, address));
-    checkouts.find_map(|checkout| checkout.missing_change(module))
+        .filter_map(|address| Checkout::of(providers, address)?.missing_change(module))
+        .min_by_key(|outdated| !outdated.is_certain)
 }
 
 /// Reports a nearer file that the checkout lacks for `module`. The result is cached, so that Git
