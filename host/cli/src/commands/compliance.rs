@@ -153,27 +153,16 @@ fn grants(command: &Compliance) -> Vec<Grant> {
     grants
 }
 
-/// The flags that repeat this run. The report adds the component, its case file and the check.
+/// The flags that repeat this run's grants, mock, earlier release, seed, memory and fuel.
 fn rerun_flags(command: &Compliance) -> Vec<String> {
-    let mut flags = flags_with(command, &grant_names(command));
-    if command.time_limit != Options::default().time {
-        let limit = format!("{}s", command.time_limit.as_secs_f64());
-        flags.extend(["--time-limit".to_owned(), limit]);
+    let mut grants: Vec<_> = command.grant.iter().map(String::as_str).collect();
+    if command.reveal {
+        grants.push("secrets");
     }
-    flags
+    flags_with(command, &grants)
 }
 
-/// The values of `--grant`, including the one that `--reveal` stands for.
-fn grant_names(command: &Compliance) -> Vec<&str> {
-    let mut names: Vec<_> = command.grant.iter().map(String::as_str).collect();
-    if command.reveal && !names.contains(&"secrets") {
-        names.push("secrets");
-    }
-    names
-}
-
-/// The flags for these grants, and for this run's mock, earlier release, seed, memory and fuel. An
-/// attestation records them.
+/// Like [`rerun_flags`], with other grants.
 fn flags_with(command: &Compliance, grants: &[&str]) -> Vec<String> {
     let mut flags = Vec::new();
     let mut add =
@@ -266,7 +255,7 @@ fn predicate(command: &Compliance, report: &Report) -> Value {
 
     let flags = match report.block_grants() {
         Some(grants) => flags_with(command, grants),
-        None => flags_with(command, &grant_names(command)),
+        None => rerun_flags(command),
     };
     let mut settings = json!({ "suites": command.suite, "flags": flags });
     if let Some(responses) = report.responses {
