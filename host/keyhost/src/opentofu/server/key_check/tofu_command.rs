@@ -151,6 +151,8 @@ impl CommandCheck<'_> {
             creates_workspace: line.creates_workspace(),
             creates_missing_state: !self.is_run_by_keyhost
                 && creates_missing_state(unit, line, backend),
+            may_copy_other_workspaces: !self.is_run_by_keyhost
+                && unit.site.may_copy_other_workspaces(self.caller),
             is_export: matches!(self.source, KeySource::Export(_)),
         };
         let prove = || proof::of_state(agent, unit, backend, self.theirs, line);

@@ -43,6 +43,8 @@ pub(super) struct Command {
     pub(super) creates_workspace: bool,
     /// Whether opening the state creates an empty one, if there is none.
     pub(super) creates_missing_state: bool,
+    /// Whether it is an `init` that may copy the states of workspaces other than the selected one.
+    pub(super) may_copy_other_workspaces: bool,
     /// Whether it moves the state to OpenTofu's own key provider.
     pub(super) is_export: bool,
 }
@@ -54,6 +56,7 @@ impl From<Action> for Command {
             only_edits: false,
             creates_workspace: false,
             creates_missing_state: false,
+            may_copy_other_workspaces: false,
             is_export: false,
         }
     }
@@ -78,6 +81,8 @@ enum Ground {
     Export,
     /// The state does not fit the key.
     State,
+    /// The state fits the key, but the command may copy other states too.
+    OtherWorkspaces,
     StateAndStrict,
     /// Without `strict`, the command would go on.
     Strict,
@@ -174,6 +179,9 @@ impl Facts {
         if self.command.is_export {
             // `tofu` gets the new key itself, so it does not help that the state fits keyhost's.
             Refuse(Ground::Export)
+        } else if self.state.fits_key() && self.command.may_copy_other_workspaces {
+            // All the copies get keyhost's key, and the selected state vouches only for itself.
+            Refuse(Ground::OtherWorkspaces)
         } else if self.state.fits_key() || self.command.action == Action::Reports {
             self.warn()
         } else {
@@ -349,6 +357,9 @@ impl Case {
             Ground::Plan => message.causes(&self.plan.cause),
             Ground::Export => message.cause("the migration could use the wrong key"),
             Ground::State => message.causes(state.cause),
+            Ground::OtherWorkspaces => message
+                .cause("`tofu init` may copy the states of other workspaces too, all with one key")
+                .help("if they need different keys, save each with `tofu state pull`, move any local state files away, initialize the new backend without migrating, and restore each with `tofu state push`"),
             Ground::StateAndStrict => strictly(message.causes(state.cause)),
             Ground::Strict => strictly(doubt.warning.clone()),
         })
