@@ -236,7 +236,13 @@ impl Config {
 
         let evaluator = self.evaluator();
         let mut names = Vec::new();
-        let mut has_other_use = false;
+        // A method may pass a token to its command. The `recovery` block does not count, because it
+        // holds only public keys and the path of their file.
+        let mut has_other_use = self
+            .methods()
+            .filter_map(|name| self.encryption.get(name))
+            .flat_map(|(block, _)| &block.body.attributes)
+            .any(|attribute| evaluator.has_variable(&attribute.value, variable));
         for address in self.blocks.keys() {
             for attribute in self.attributes(address) {
                 if !evaluator.has_variable(&attribute.value, variable) {
@@ -256,8 +262,8 @@ impl Config {
             }
         }
 
-        // If the variable only chooses names, it is no secret. If a plugin block has another use
-        // for it, it may be one, so its value is shown only if a name already reveals that text.
+        // If the variable only chooses names, it is no secret. If it has another use, it may be
+        // one, so its value is shown only if a name already reveals that text.
         names
             .iter()
             .filter_map(|name| name.as_str())
