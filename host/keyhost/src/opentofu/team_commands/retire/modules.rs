@@ -182,8 +182,8 @@ impl Retirement<'_> {
     }
 
     /// With a key file per workspace, the backend may not list this file's workspace at all. So if
-    /// none is `affected`, this adds the one selected in the configuration's directory, if it has
-    /// this key file. Its absent local state blocks only if the whole search finds no state.
+    /// none is `affected`, this adds the workspace that selected the key file, if the module has
+    /// that file in it. Its absent local state blocks only if the whole search finds no state.
     fn add_unlisted_workspace(
         &mut self,
         module: &Module<'_>,
@@ -191,13 +191,20 @@ impl Retirement<'_> {
     ) -> Result<()> {
         let site = module.unit(workspace::DEFAULT)?.site;
         let agent = module.runner.agent();
-        let selected = agent
-            .environment()
-            .workspace(self.key.providers.config.directory());
-        let is_own = |unit| self.use_by(agent, &unit) == KeyFileUse::Own;
-        if !affected.is_empty() || !module.unit(&selected).is_ok_and(is_own) {
+        if !affected.is_empty() {
             return Ok(());
         }
+
+        // The working directory's workspace selects the key file, even in a module below the
+        // configuration. With `--config`, that of the configuration's directory may do so instead.
+        let is_own = |unit| self.use_by(agent, &unit) == KeyFileUse::Own;
+        let selected = [Path::new("."), self.key.providers.config.directory()]
+            .into_iter()
+            .map(|directory| agent.environment().workspace(directory))
+            .find(|workspace| module.unit(workspace).is_ok_and(is_own));
+        let Some(selected) = selected else {
+            return Ok(());
+        };
 
         module.note_empty(&selected);
         affected.push(selected.clone());
