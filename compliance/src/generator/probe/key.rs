@@ -36,6 +36,7 @@ pub(crate) enum KeySource {
 }
 
 impl KeySource {
+    /// The unwrap request, which stands for the key of a KMS component.
     pub(crate) fn request(&self) -> Option<&ObservedRequest> {
         match self {
             Self::Request(request) => Some(request),

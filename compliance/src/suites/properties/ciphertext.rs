@@ -19,7 +19,7 @@ use crate::check::{CheckResult, Finding, completed, not_applicable};
 use crate::generator::wrap_responses::{
     Returned, Variant, has_field, returned, separate_versions, variants,
 };
-use crate::generator::{Budget, KeySource, ObservedRequest, Refusal, TrialBlock, unquoted};
+use crate::generator::{Budget, KeySource, Refusal, TrialBlock, unquoted};
 use crate::skip::Skip;
 
 /// The budget for other responses and other blocks together, in cheap calls of the component.
@@ -48,7 +48,7 @@ pub(crate) fn example_exchange<'a>(generated: &'a Generated<'_>) -> Option<Examp
     let probe = generated.probe;
     let (block, response) = probe.example_wrap_response()?;
     let written = probe.wrap_with(block, response).ok()?;
-    let unwrap = request(&written.key)?;
+    let unwrap = written.key.request()?;
 
     // A service may repeat a value of the block or of the wrap request, such as the key's name. It
     // would never respond with another, so such a value is not varied.
@@ -109,7 +109,10 @@ fn note_discarded_versions(generated: &Generated<'_>, example: &ExampleExchange<
     {
         if let Ok(written) = generated.probe.wrap_with(example.block, &rotated)
             && written.metadata == example.metadata
-            && request(&written.key).is_some_and(|request| !request.has(&text))
+            && written
+                .key
+                .request()
+                .is_some_and(|request| !request.has(&text))
         {
             generated.context.note(&format!(
                 "`{field}` of the wrap response is neither stored nor visible in the ciphertext, so data may be unreadable after a key rotation"
@@ -198,7 +201,7 @@ fn block_problem(
     let probe = generated.probe;
     let changed = block.differences(example.block, &probe.attributes);
     let lost_field = |key: &KeySource| {
-        let request = request(key)?;
+        let request = key.request()?;
         example
             .returned
             .iter()
@@ -250,7 +253,7 @@ fn is_optional(generated: &Generated<'_>, changed: &[&Attribute], field: &str) -
 /// request. A service refuses to decrypt without it.
 fn authenticated_data(generated: &Generated<'_>) -> Vec<Finding> {
     let problem = |key: &KeySource| {
-        let request = request(key)?;
+        let request = key.request()?;
         let (name, _) = request.wrap_fields.iter().find(|(name, value)| {
             is_authenticated(name) && !value.is_empty() && !request.has(value)
         })?;
@@ -281,13 +284,6 @@ fn is_authenticated(field: &str) -> bool {
 }
 
 fn lacks_any(key: &KeySource, values: &[String]) -> bool {
-    request(key).is_some_and(|request| values.iter().any(|value| !request.has(value)))
-}
-
-/// The unwrap request, which stands for the key of a KMS component.
-fn request(key: &KeySource) -> Option<&ObservedRequest> {
-    match key {
-        KeySource::Request(request) => Some(request),
-        KeySource::Recipe(_) => None,
-    }
+    key.request()
+        .is_some_and(|request| values.iter().any(|value| !request.has(value)))
 }

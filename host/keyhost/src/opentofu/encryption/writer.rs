@@ -144,7 +144,9 @@ impl<'a> Writer<'a> {
 
     /// The command line with which `tofu` makes one call to the agent.
     fn command(&self, target: &TargetName, role: Role) -> Result<Expression> {
-        let (migration, access) = (&self.encryption.migration, self.encryption.access);
+        let migration = &self.encryption.migration;
+        let access = self.encryption.access;
+
         let mut plaintext = self.plaintext.clone();
         // To keep `TF_ENCRYPTION` small, only the state's `Write` call lists the data sources.
         // `tofu` makes that call when it starts.

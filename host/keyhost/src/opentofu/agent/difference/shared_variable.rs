@@ -101,7 +101,9 @@ impl SharedVariable<'_> {
             return self.unreadable_arguments();
         }
 
-        let (name, own, theirs) = (self.name, self.own, &self.theirs);
+        let name = self.name;
+        let own = self.own;
+        let theirs = &self.theirs;
         let message = message!(
             "keyhost uses var.{name} from {own}, but tofu has another value from {theirs}"
         );
@@ -141,7 +143,8 @@ impl SharedVariable<'_> {
             return None;
         }
 
-        let (name, own) = (self.name, self.own);
+        let name = self.name;
+        let own = self.own;
         Some(message!(
             "keyhost uses var.{name} from {own}, and cannot compare it, because {cause}",
             help = "give the module its own keyhost.hcl, with a literal in place of var.{name}; {RENAME}"
