@@ -2,11 +2,12 @@
 //!
 //! Every write encrypts for the readers in the checkout's configuration. From an outdated branch,
 //! it could lock out a new colleague or let a removed one back in. So the state's `stored` metadata
-//! is compared with that of the `new` key, for four purposes:
+//! is compared with that of the `new` key, for five purposes:
 //!
 //! - [`warn_about_readers`] warns about any change outside a team key. A team key needs no warning,
 //!   because it refuses a state that is newer than its key file.
 //! - [`refuse_reader_changes`] enforces the `age` setting of that name, for all readers.
+//! - [`check_copied_state`] keeps `tofu init` from giving one workspace's readers to another.
 //! - [`check_rekey`] keeps a rekey from dropping a team member whom the key file does not list.
 //! - [`check_saved_plan`] takes other readers as a sign that a plan belongs to another location.
 //!
@@ -27,7 +28,7 @@ use crate::error::{Result, UnitError};
 use crate::keys::envelope::{Contents, Envelope};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::keys::key_provider::selection::writer;
+use crate::keys::key_provider::selection::{command_variable, writer};
 use crate::keys::readers::Readers;
 use crate::keys::state::drift::CONTEXTS;
 use crate::keys::team::Team;
@@ -36,7 +37,9 @@ use crate::opentofu::state_resolution::backend::MAXIMUM_STATE_SIZE;
 use crate::opentofu::state_resolution::caller::Caller;
 use crate::opentofu::state_resolution::command_line::CommandLine;
 use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::resolver::{Unit, module_suffix};
+use crate::opentofu::state_resolution::site::Site;
 
 const SETTING: &str = "refuse_reader_changes";
 
@@ -98,8 +101,8 @@ pub(crate) fn warn_about_readers(
     }
 }
 
-/// Refuses a change of readers that `refuse_reader_changes` or a team key forbids. The server calls
-/// this for each key provider that gets `stored` metadata, because any may have the state's.
+/// Refuses a change of readers that the command must not make. The server calls this for each key
+/// provider that gets `stored` metadata, because any may have the state's.
 pub(crate) fn check_readers(
     agent: &Agent,
     unit: &Unit,
@@ -118,12 +121,47 @@ pub(crate) fn check_readers(
     let new = || Ok(agent.encryption_key(&session, &address)?.metadata);
     // A rekey is how the user changes the readers on purpose, so the setting does not apply to it.
     if !call.is_rekey {
-        return refuse_reader_changes(session.providers(), &address, caller, stored, new);
+        let providers = session.providers();
+        check_copied_state(providers, &unit.site, caller, stored, new)?;
+        return refuse_reader_changes(providers, &address, caller, stored, new);
     }
     if session.has_team() {
         check_rekey(stored, &new()?)?;
     }
     Ok(())
+}
+
+/// Refuses a `tofu init` that would change the readers of a state while it copies several
+/// workspaces, if a variable selects the key. The user may give each workspace its own value, but
+/// `tofu` encrypts all the copies with one key.
+///
+/// `tofu` reads each state before it copies it, and keeps the originals if it fails.
+fn check_copied_state(
+    providers: &KeyProviders<'_>,
+    site: &Site,
+    caller: &Caller,
+    stored: &StoredMetadata,
+    new: impl FnOnce() -> Result<StoredMetadata>,
+) -> Result<()> {
+    if stored.is_empty() || !site.may_copy_other_workspaces(caller) {
+        return Ok(());
+    }
+    let Some(name) = command_variable(providers) else {
+        return Ok(());
+    };
+
+    let changes = access_changes(stored, &new()?);
+    if changes.is_empty() {
+        return Ok(());
+    }
+
+    let message = message!(
+        "`tofu init` would change who can read a state that it copies",
+        causes = changes,
+        cause = format!("var.{name} selects the key, and all workspaces would get its one value"),
+        help = "save each workspace with `tofu state pull`, move any local state files away, initialize the new backend without migrating, and restore each with `tofu state push` and its own value"
+    );
+    Err(UnitError::DifferentInputs(message).into())
 }
 
 /// Refuses a rekey that drops a team's member or recovery key within one generation. A member who
@@ -136,10 +174,11 @@ fn check_rekey(stored: &StoredMetadata, new: &StoredMetadata) -> Result<()> {
 }
 
 impl KeyProviders<'_> {
-    /// Applies `refuse_reader_changes` for the `tofu` that started this process.
+    /// Applies the agent's checks of a change of readers to the `tofu` that started this process.
     ///
     /// # Errors
-    /// [`UnitError::ReaderChange`] if the state's `stored` and `new` metadata differ in readers.
+    /// If the state's `stored` and `new` metadata differ in readers, and the command must not
+    /// change them.
     #[doc(hidden)]
     pub fn check_readers_for_tofu(
         &self,
@@ -147,8 +186,22 @@ impl KeyProviders<'_> {
         stored: &StoredMetadata,
         new: &StoredMetadata,
     ) -> Result<()> {
-        let caller = Caller::started_by_tofu(&Environment::current());
-        refuse_reader_changes(self, address, &caller, stored, || Ok(new.clone()))
+        let environment = Environment::current();
+        let caller = Caller::started_by_tofu(&environment);
+        // Only `init` copies states, so no other command needs its backends to be evaluated.
+        let site = match caller.command.words()[..] {
+            ["init", ..] => {
+                let lookup = Lookup::new(environment, self.config.file(), true);
+                Site::of(&lookup, &caller).ok()
+            }
+            _ => None,
+        };
+
+        let new = || Ok(new.clone());
+        if let Some(site) = &site {
+            check_copied_state(self, site, &caller, stored, new)?;
+        }
+        refuse_reader_changes(self, address, &caller, stored, new)
     }
 
     /// Applies the agent's check of a saved plan to the `tofu` that started this process.
