@@ -123,7 +123,7 @@ pub(crate) fn check_readers(
     if !call.is_rekey {
         let providers = session.providers();
         check_copied_state(providers, &unit.site, caller, stored, new)?;
-        return refuse_reader_changes(providers, &address, caller, stored, new);
+        return refuse_reader_changes(providers, &address, Some(&unit.site), caller, stored, new);
     }
     if session.has_team() {
         check_rekey(stored, &new()?)?;
@@ -201,7 +201,7 @@ impl KeyProviders<'_> {
         if let Some(site) = &site {
             check_copied_state(self, site, &caller, stored, new)?;
         }
-        refuse_reader_changes(self, address, &caller, stored, new)
+        refuse_reader_changes(self, address, site.as_ref(), &caller, stored, new)
     }
 
     /// Applies the agent's check of a saved plan to the `tofu` that started this process.
@@ -256,11 +256,19 @@ pub(crate) fn may_refuse_reader_changes(providers: &KeyProviders<'_>, address: &
 fn refuse_reader_changes(
     providers: &KeyProviders<'_>,
     address: &Address,
+    site: Option<&Site>,
     caller: &Caller,
     stored: &StoredMetadata,
     new: impl FnOnce() -> Result<StoredMetadata>,
 ) -> Result<()> {
-    if stored.is_empty() || caller.command.only_reads_state() {
+    // Even a plain `init` writes, if the user accepts its offer to copy the local states.
+    let offers_copy = site
+        .and_then(|site| site.migration_source(&caller.command))
+        .is_some_and(|source| {
+            let has_state = |name: &String| source.has_local_state(name);
+            source.local_workspaces().iter().any(has_state)
+        });
+    if stored.is_empty() || (caller.command.only_reads_state() && !offers_copy) {
         return Ok(());
     }
 

@@ -117,11 +117,10 @@ impl Site {
         }
     }
 
-    /// Whether the caller's `tofu init` may copy the state of a workspace other than its own.
-    pub(crate) fn may_copy_other_workspaces(&self, caller: &Caller) -> bool {
-        let command = &caller.command;
+    /// The backend whose states, if it has any, the command may copy to another location.
+    pub(crate) fn migration_source(&self, command: &CommandLine) -> Option<Backend> {
         if command.words().first() != Some(&"init") {
-            return false;
+            return None;
         }
 
         let migrates = ["migrate-state", "force-copy"]
@@ -134,14 +133,22 @@ impl Site {
         } else if self.next_backend.is_some() {
             Backend::implicit(&self.working)
         } else {
-            return false;
+            return None;
         };
         // The new backend is at the same location, so the states stay where they are.
         if let Some(next) = &self.next_backend
             && next.covers(&source)
         {
-            return false;
+            return None;
         }
+        Some(source)
+    }
+
+    /// Whether the caller's `tofu init` may copy the state of a workspace other than its own.
+    pub(crate) fn may_copy_other_workspaces(&self, caller: &Caller) -> bool {
+        let Some(source) = self.migration_source(&caller.command) else {
+            return false;
+        };
 
         let is_other = |name: &String| name != caller.workspace() && source.has_local_state(name);
         match source.kind.as_str() {
