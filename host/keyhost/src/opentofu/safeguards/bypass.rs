@@ -129,7 +129,7 @@ impl Check {
     }
 
     /// The check for a command that failed, which may have written states before that. It only
-    /// warns, so that the command's exit code stands, and reads no remote state.
+    /// warns, so that the command's exit code stands.
     pub fn after_failure(&self, agent: &Agent) {
         if let Some(error) = self.examine(agent, Outcome::Failed) {
             agent.warn(&error.explain());
@@ -139,7 +139,12 @@ impl Check {
     /// Gives the warnings, and returns the error about the states that must not be unencrypted.
     fn examine(&self, agent: &Agent, outcome: Outcome) -> Option<TofuError> {
         let lookup = &agent.resolver.lookup;
-        let deadline = Instant::now() + BACKEND_TIMEOUT;
+        let timeout = match outcome {
+            Outcome::Succeeded => BACKEND_TIMEOUT,
+            // After a failure or an interrupt, the user should not wait long for a backend.
+            Outcome::Failed => diagnosis::BACKEND_TIMEOUT,
+        };
+        let deadline = Instant::now() + timeout;
 
         let mut to_refuse = BTreeSet::new();
         let mut to_warn_about = BTreeSet::new();
@@ -149,9 +154,11 @@ impl Check {
                 Backend::saved(&directory, &data).unwrap_or_else(|| Backend::implicit(&directory));
 
             self.warn_about_test_state(agent, &directory);
-            // After a failure or an interrupt, the user should not wait for a backend.
+            // `tofu` itself often fails before it requests a key, as with a syntax error. That is no
+            // reason to suspect its backend.
+            let is_early_failure = self.invocation.is_tofu() && !backend.is_local();
             if outcome == Outcome::Failed
-                && (!backend.is_local() || is_already_reported(agent, &directory, &backend))
+                && (is_early_failure || is_already_reported(agent, &directory, &backend))
             {
                 continue;
             }
@@ -161,7 +168,7 @@ impl Check {
             self.warn_about_unjudged(agent, &directory, &backend);
             // `tofu test` does not write the module's state.
             if self.invocation.is_test()
-                || !self.has_plaintext(agent, &directory, &data, backend, deadline)
+                || !self.has_plaintext(agent, &directory, &data, backend, deadline, outcome)
             {
                 continue;
             }
@@ -336,6 +343,7 @@ impl Check {
         data: &Path,
         backend: Backend,
         deadline: Instant,
+        outcome: Outcome,
     ) -> bool {
         // This is false for a configuration that does not load.
         let must_be_encrypted = || !diagnosis::reads_unencrypted(agent, directory);
@@ -357,6 +365,8 @@ impl Check {
         let workspace = workspace::selected(agent.environment().get("TF_WORKSPACE"), data);
         let error = match remote::is_unencrypted(agent, directory, backend, &workspace, deadline) {
             Ok(is_unencrypted) => return is_unencrypted,
+            // The command has probably failed for the same reason, and reported it.
+            Err(_) if outcome == Outcome::Failed => return false,
             Err(error) => error,
         };
 

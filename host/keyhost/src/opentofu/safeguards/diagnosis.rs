@@ -51,7 +51,7 @@ pub use finding::Finding;
 pub const MINIMUM_VERSION: (u32, u32) = (1, 10);
 
 /// The total timeout for checking backends after a failed command.
-const BACKEND_TIMEOUT: Duration = Duration::from_secs(15);
+pub(super) const BACKEND_TIMEOUT: Duration = Duration::from_secs(15);
 
 const ERRORED_TEST_STATE: &str = "errored_test.tfstate";
 
