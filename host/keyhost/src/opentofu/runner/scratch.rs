@@ -185,10 +185,6 @@ impl Scratch {
         }
     }
 
-    pub(super) fn log(&self) -> PathBuf {
-        self.directory.path().join("log")
-    }
-
     /// The backend that `tofu init` configured.
     pub(super) fn saved_backend(&self) -> Option<Backend> {
         Backend::saved(&self.module, &self.data_directory())

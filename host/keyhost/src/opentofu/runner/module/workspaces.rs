@@ -21,11 +21,13 @@ use keyhost_secrets::message::Explain;
 use memchr::memmem;
 
 use super::{LIST_WORKSPACES, Module};
-use crate::error::Result;
+use crate::error::{Result, TofuError};
 use crate::mutex::lock;
 use crate::opentofu::agent::BackendType;
 use crate::opentofu::runner::messages::{self, LISTING_DENIED, NO_WORKSPACES};
+use crate::opentofu::runner::scratch::disposable_directory;
 use crate::opentofu::state_resolution::gap::{Gap, Sign};
+use crate::paths::canonical;
 
 /// Stands for any workspace but the default one.
 const PLACEHOLDER: &str = "WORKSPACE";
@@ -163,13 +165,15 @@ impl Module<'_> {
 
         let mut command = self.backend_command(&LIST_WORKSPACES)?;
         // If the `s3` backend may not list its bucket, it reports only the default workspace, and
-        // shows the denial only in its debug log. That log goes into the scratch module's private
-        // directory, and is deleted with it. A module that runs in place has no such directory, so
-        // a denial goes unnoticed there.
-        let log = match &self.scratch {
-            Some(scratch) if self.location.site.backend.kind == "s3" => Some(scratch.log()),
-            _ => None,
-        };
+        // shows the denial only in its debug log. That log goes into a private directory, and is
+        // deleted with it.
+        let log_directory = (self.location.site.backend.kind == "s3")
+            .then(disposable_directory)
+            .transpose()
+            .map_err(TofuError::temporary)?;
+        let log = log_directory
+            .as_ref()
+            .map(|directory| canonical(directory.path()).join("log"));
         if let Some(path) = &log {
             command.env("TF_LOG", "debug").env("TF_LOG_PATH", path);
         }
