@@ -37,6 +37,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
 use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
 use keyhost_native::Error::{AccessDenied, Metadata};
 use keyhost_policy::descriptor::{Attribute, AttributeType};
 use keyhost_secrets::message::{Explain, Message, message};
@@ -50,7 +51,7 @@ use super::key_provider::registry::ProviderType;
 use super::key_provider::resolve::ProviderBlocks;
 use crate::error::{Error, Result};
 use crate::mutex::lock;
-use error::TeamError;
+use error::{TeamError, for_key, refused};
 use file::KeyFile;
 use keys::PrivateKeys;
 use member::{Holder, Member, ProviderKey, describe_services};
@@ -158,6 +159,56 @@ impl Team {
 
         let secrets = self.block.unlock(providers, &self.file, Effort::Any)?;
         Ok(Arc::clone(cached.insert(Arc::new(secrets))))
+    }
+
+    /// Fails if a fallback of the states is also a member, but has another passphrase here than in
+    /// the key file.
+    ///
+    /// `team convert` makes the old passphrase both a member and the fallback, and may not have seen
+    /// that each environment has its own. A user with a private key could then move prod's state to
+    /// a key that dev's passphrase unlocks.
+    fn check_fallback_members(&self, providers: &KeyProviders<'_>) -> Result<()> {
+        // Another team's file may list a provider whose name is also used here.
+        if providers.blocks.team_of(&TargetName::State).as_ref() != Some(&self.block.address) {
+            return Ok(());
+        }
+
+        let methods = providers.config.target(&TargetName::State)?.methods;
+        let contents = &self.file.contents;
+        for member in &contents.members {
+            let Holder::Provider(key) = &member.holder else {
+                continue;
+            };
+            let address = &key.address;
+            let is_fallback = methods
+                .iter()
+                .any(|named| named.method.key_provider() == Some(address));
+            // After a member's passphrase was replaced, the fallback needs the old one.
+            let was_replaced = contents
+                .generations
+                .iter()
+                .flat_map(|generation| &generation.removed)
+                .any(|removal| removal.id == address.to_string());
+            // The test must not cost each write a prompt or a request.
+            let is_silent = Effort::of(&providers.blocks, key) == Effort::Silent;
+
+            // An error shows no difference: a user with a private key need not have the passphrase.
+            if is_fallback
+                && !was_replaced
+                && is_silent
+                && let Ok(None) = key.try_unwrap_secret(providers, &member.secret)
+            {
+                let message = message!(
+                    "the passphrase or key of {address} differs from the one in {}",
+                    self.block.name(),
+                    cause =
+                        "whoever has that other one could read what is encrypted with the team key",
+                    help = "correct it; if it differs by environment, give each its own key file, or run `keyhost team remove {address}`"
+                );
+                return Err(refused(for_key(message, self.block.key_option())));
+            }
+        }
+        Ok(())
     }
 
     /// Reports each member that is an `age` block whose recipients were edited. Such an edit has no

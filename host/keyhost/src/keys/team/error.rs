@@ -285,7 +285,7 @@ pub(crate) fn refused(message: impl Explain) -> crate::Error {
 }
 
 /// Makes the `team` commands in a message's advice act on the block `key`.
-fn for_key(message: Message, key: Option<&Address>) -> Message {
+pub(super) fn for_key(message: Message, key: Option<&Address>) -> Message {
     message.map_advice(|line| with_key_option(line, key))
 }
 

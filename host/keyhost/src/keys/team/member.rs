@@ -79,14 +79,23 @@ impl ProviderKey {
         providers: &KeyProviders<'_>,
         sealed: &[u8],
     ) -> Result<Secret> {
-        providers.blocks.refuse_team(&self.address)?;
-        let found = providers.local_stored_key(&self.address, &self.metadata)?;
-        Label::Member.open(&found.key, sealed)?.ok_or_else(|| {
+        self.try_unwrap_secret(providers, sealed)?.ok_or_else(|| {
             Error::Method(format!(
                 "{}: its passphrase or key differs from the one in the file",
                 self.address
             ))
         })
+    }
+
+    /// Returns `None` if the provider yields another key than the one that sealed the secret.
+    pub(super) fn try_unwrap_secret(
+        &self,
+        providers: &KeyProviders<'_>,
+        sealed: &[u8],
+    ) -> Result<Option<Secret>> {
+        providers.blocks.refuse_team(&self.address)?;
+        let found = providers.local_stored_key(&self.address, &self.metadata)?;
+        Label::Member.open(&found.key, sealed)
     }
 }
 

@@ -4,6 +4,9 @@
 //! A passphrase comes from a variable, and the `var_files` of a `states` block can set it for each
 //! environment, as with `env/dev.tfvars` and `env/prod.tfvars`. So the value in each such file is
 //! compared with the one that the command has.
+//!
+//! A pattern shows only the files of this checkout. If an absent one has another passphrase, the
+//! team key refuses to encrypt with that value later, in `Team::check_fallback_members`.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
