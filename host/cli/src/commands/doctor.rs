@@ -2,8 +2,8 @@
 //! each problem with its fix.
 //!
 //! The report has a row for each result: `ok`, `PROBLEM`, or `-` for a note. Only a problem fails
-//! the command, and the checks continue after one. Keys are derived and discarded, and no state or
-//! configuration is changed. An existing store can be: see [`storage_for_checks`].
+//! the command, and the checks continue after one. Keys are derived and discarded, and no state,
+//! store or configuration is changed.
 //!
 //! Under `keyhost exec`, only its *agent* (the key server) has the secrets. The blocks of providers
 //! and plugins are then listed without a test, and any check that needs a key asks the agent.
@@ -59,8 +59,9 @@ const VERSION_TIMEOUT: Duration = Duration::from_secs(5);
 /// The limit on the output of `version`, in bytes.
 const MAXIMUM_VERSION_SIZE: usize = 64 << 10;
 
-/// The bucket in which the store keeps its own encryption key.
-const STORE_KEY_BUCKET: &str = "storage";
+/// The buckets that loading a plugin reads: the store's own encryption key, and the records of the
+/// keys that plugins take from key providers.
+const KEY_BUCKETS: [&str; 2] = ["storage", "keys"];
 
 const PROVIDED_BY_AGENT: &str = "provided by the running keyhost exec";
 
@@ -508,20 +509,21 @@ fn try_method(global: &Global, config: &Config, target: Target) -> anyhow::Resul
     Ok(Some(readers))
 }
 
-/// The configured store if it has its key, or else one in memory. Opening a store for the first
-/// time creates that key, which a check must not do.
-///
-/// Loading a plugin writes to an existing store as it does for any other command. During a change
-/// of the store's method, it re-encrypts the store's key, or deletes the copy for the old method.
-/// It also records the key of a provider that a block with storage uses for the first time.
+/// A copy of the configured store's keys, in memory. Loading a plugin creates missing keys, and
+/// moves the store to a new method, which would lock out the configuration that is still in use.
 fn storage_for_checks(global: &Global, config: &Config) -> anyhow::Result<Arc<dyn Storage>> {
+    let copy = MemoryStorage::default();
     if config.has_target(&TargetName::Storage) {
         let storage = global.storage(config)?;
-        if !storage.keys(STORE_KEY_BUCKET)?.is_empty() {
-            return Ok(storage);
+        for bucket in KEY_BUCKETS {
+            for name in storage.keys(bucket)? {
+                if let Some(value) = storage.get(bucket, &name)? {
+                    copy.set(bucket, &name, &value)?;
+                }
+            }
         }
     }
-    Ok(Arc::new(MemoryStorage::default()))
+    Ok(Arc::new(copy))
 }
 
 /// Checks a plugin by loading it, because loading validates its block.
