@@ -177,7 +177,7 @@ fn check_config(global: &Global, report: &mut Report) {
     let has_key_problem = report.exit_code.is_some();
 
     check_secret_files(global, &config, report);
-    check_components(global, &config, report);
+    check_components(global, &providers, &config, has_agent, report);
 
     // The methods would repeat the error of a key provider or a variable.
     if !has_key_problem {
@@ -297,7 +297,13 @@ fn check_secret_files(global: &Global, config: &Config, report: &mut Report) {
 }
 
 /// Checks that component files are approved and load, including unused ones.
-fn check_components(global: &Global, config: &Config, report: &mut Report) {
+fn check_components(
+    global: &Global,
+    providers: &KeyProviders<'_>,
+    config: &Config,
+    has_agent: bool,
+    report: &mut Report,
+) {
     for component in config.components() {
         // A bundled component is part of keyhost, and has no file.
         if component.official.is_some() {
@@ -305,20 +311,24 @@ fn check_components(global: &Global, config: &Config, report: &mut Report) {
         }
 
         let name = format!("component \"{}\"", component.name);
-        // No other check covers a component that only another member of the team key uses.
+        let blocks: Vec<_> = PluginKind::ALL
+            .into_iter()
+            .flat_map(|kind| config.addresses(kind))
+            .filter(|address| address.kind() == component.name)
+            .collect();
+
         if let Err(refusal) = component.require_approval() {
-            report.add(&name, Err(error::refused_component(refusal)));
+            // The check of a block reports this too, but no block is checked under `exec`, nor one
+            // that only serves as a member of the team key.
+            if has_agent || blocks.iter().all(|block| providers.is_only_member(block)) {
+                report.add(&name, Err(error::refused_component(refusal)));
+            }
             continue;
         }
 
-        let is_used = PluginKind::ALL
-            .into_iter()
-            .flat_map(|kind| config.addresses(kind))
-            .any(|address| address.kind() == component.name);
-
         // The check of a block that uses the component reports why it does not load.
         let loaded = visible_attributes(global, config, component);
-        if !is_used {
+        if blocks.is_empty() {
             report.add(&name, loaded.map(|_| "ready, but unused".to_owned()));
         } else if let Ok(lines) = loaded {
             for line in &lines {
