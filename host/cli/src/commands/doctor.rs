@@ -182,6 +182,9 @@ fn check_config(global: &Global, report: &mut Report) {
     // The methods would repeat the error of a key provider or a variable.
     if !has_key_problem {
         check_methods(global, &config, report);
+    } else if config.targets().next().is_some() {
+        let message = message!("not checked, because of a key provider's or variable's problem");
+        report.note("methods", &message);
     }
 
     check_team(&providers, report);
