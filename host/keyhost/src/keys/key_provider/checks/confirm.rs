@@ -56,8 +56,10 @@ pub(crate) fn confirm_all(providers: &KeyProviders<'_>) -> Result<()> {
     // Whole chains come first, because a variable is confirmed only once, and only a chain can use
     // a verifier.
     let decrypting = confirm_targets(providers)?;
-    confirm_network_keys_of_plugins(providers)?;
-    confirm_offline_except(providers, &decrypting)?;
+    let of_plugins = providers_of_plugins(providers);
+    confirm_network_keys(providers, &of_plugins)?;
+    // A fallback's provider may also create a plugin's key, in a process that cannot prompt.
+    confirm_offline_except(providers, &(&decrypting - &of_plugins))?;
     require_same(providers, &providers.config.method_secrets()?)
 }
 
@@ -120,21 +122,27 @@ fn confirm_targets(providers: &KeyProviders<'_>) -> Result<BTreeSet<Address>> {
     Ok(decrypting)
 }
 
-/// Confirms the network components from which a credentials helper or an ephemeral resource takes a
-/// key. A target need not use them, and [`confirm_offline_except`] leaves them out.
-fn confirm_network_keys_of_plugins(providers: &KeyProviders<'_>) -> Result<()> {
-    for plugin in providers.config.providers_in_use().unwrap_or_default() {
-        if plugin.plugin() == PluginKind::KeyProvider {
-            continue;
-        }
+/// The key providers from which a credentials helper or an ephemeral resource takes a key.
+fn providers_of_plugins(providers: &KeyProviders<'_>) -> BTreeSet<Address> {
+    let config = providers.config;
+    let is_provider = |address: &Address| address.plugin() == PluginKind::KeyProvider;
+    config
+        .providers_in_use()
+        .unwrap_or_default()
+        .iter()
+        .filter(|address| !is_provider(address))
+        .flat_map(|plugin| config.providers_behind(plugin))
+        .filter(is_provider)
+        .collect()
+}
 
-        for address in providers.config.providers_behind(&plugin) {
-            if address != plugin
-                && is_network(providers, &address)
-                && let Ok(chain) = providers.chain(&address)
-            {
-                confirm_ahead(providers, &address, &chain)?;
-            }
+/// Confirms the network components among `addresses`, which [`confirm_offline_except`] leaves out.
+fn confirm_network_keys(providers: &KeyProviders<'_>, addresses: &BTreeSet<Address>) -> Result<()> {
+    for address in addresses {
+        if is_network(providers, address)
+            && let Ok(chain) = providers.chain(address)
+        {
+            confirm_ahead(providers, address, &chain)?;
         }
     }
     Ok(())
