@@ -14,9 +14,15 @@ const FRAGMENT: usize = 12;
 /// Secrets with fewer bytes than this are not searched for, because they would match by chance.
 pub(crate) const MINIMUM_LENGTH: usize = 8;
 
-/// The maximum number of fragments of one secret to search for, which bounds the time that a search
-/// takes. It covers all of a JWT or of a 4096-bit RSA key.
-const MAXIMUM_FRAGMENTS: usize = 4096;
+/// How many fragments at the start of a secret are searched for, whatever they hold.
+const LEADING_FRAGMENTS: usize = 256;
+
+/// The length from which a run of base64 or similar text is no name or URL, but a key or token.
+const SHORTEST_ENCODED_RUN: usize = 256;
+
+/// The maximum number of fragments of such runs to search for in one secret, which bounds the time
+/// that a search takes. It covers all of a JWT or of a 4096-bit RSA key.
+const ENCODED_FRAGMENTS: usize = 4096;
 
 /// How findings name a credential that the component sent.
 pub(crate) const CREDENTIAL: &str = "the credential of an `Authorization` header";
@@ -65,9 +71,7 @@ impl Public {
 
         let is_shown = self.shown_in(text);
         self.is_whole_leak(text, secret)
-            || secret
-                .windows(FRAGMENT)
-                .take(MAXIMUM_FRAGMENTS)
+            || fragments(secret)
                 .flat_map(encodings)
                 .any(|needle| is_shown(&needle) && !self.stated.contains(&needle))
     }
@@ -127,6 +131,25 @@ pub(crate) fn contains_whole(text: &str, secret: &[u8]) -> bool {
         .any(|needle| text.contains(needle) || decoded.contains(needle))
 }
 
+/// The fragments of a secret to search for.
+///
+/// A long secret may be a document with public fields, such as a service account's file with its
+/// `token_uri`. So beyond its start, only long runs of encoded text count, such as a private key.
+fn fragments(secret: &[u8]) -> impl Iterator<Item = &[u8]> {
+    // A JWT has dots, and a PEM key has line breaks, which JSON writes with a backslash.
+    let is_encoded = |byte: &u8| byte.is_ascii_alphanumeric() || b"+/-_.\r\n\\".contains(byte);
+    let encoded = secret
+        .split(move |byte| !is_encoded(byte))
+        .filter(|run| run.len() >= SHORTEST_ENCODED_RUN)
+        .flat_map(|run| run.windows(FRAGMENT))
+        .take(ENCODED_FRAGMENTS);
+
+    secret
+        .windows(FRAGMENT)
+        .take(LEADING_FRAGMENTS)
+        .chain(encoded)
+}
+
 fn append_field_names(value: &Value, names: &mut String) {
     for item in value.as_array().into_iter().flatten() {
         append_field_names(item, names);
@@ -173,6 +196,19 @@ mod tests {
         ] {
             assert!(Public::default().is_leak(&text, TOKEN.as_bytes()), "{text}");
         }
+    }
+
+    #[test]
+    fn a_service_account_has_a_secret_key_and_public_fields() {
+        let lines: Vec<_> = (0..26)
+            .map(|line| STANDARD_NO_PAD.encode([line; 48]))
+            .collect();
+        let key = format!("-----BEGIN PRIVATE KEY-----\n{}\n", lines.join("\n"));
+        let uri = "https://oauth2.googleapis.com/token";
+        let file = serde_json::json!({ "private_key": key, "token_uri": uri }).to_string();
+
+        assert!(Public::default().is_leak(&lines[25], file.as_bytes()));
+        assert!(!Public::default().is_leak(uri, file.as_bytes()));
     }
 
     #[test]
