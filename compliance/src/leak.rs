@@ -83,13 +83,11 @@ impl Public {
         encodings(secret).iter().any(|needle| is_shown(needle))
     }
 
-    /// A test of whether `text` has a needle that is in no plain attribute. The text may quote a
-    /// URL or a form, in which a secret is percent-encoded.
+    /// A test of whether `text` has a needle that is in no plain attribute.
     fn shown_in(&self, text: &str) -> impl Fn(&str) -> bool {
-        let decoded = percent_encoding::percent_decode_str(text).decode_utf8_lossy();
-        let has_escapes = decoded != text;
+        let readings = readings(text);
         move |needle| {
-            (text.contains(needle) || has_escapes && decoded.contains(needle))
+            readings.iter().any(|reading| reading.contains(needle))
                 && !self.attributes.contains(needle)
         }
     }
@@ -125,10 +123,28 @@ pub(crate) fn contains_whole(text: &str, secret: &[u8]) -> bool {
         return false;
     }
 
-    let decoded = percent_encoding::percent_decode_str(text).decode_utf8_lossy();
+    let readings = readings(text);
     encodings(secret)
         .iter()
-        .any(|needle| text.contains(needle) || decoded.contains(needle))
+        .any(|needle| readings.iter().any(|reading| reading.contains(needle)))
+}
+
+/// `text` as it is, and decoded. It may quote a URL, in which a secret is percent-encoded, or a
+/// form, which also has `+` for a space.
+fn readings(text: &str) -> Vec<String> {
+    let decode = |text: &str| {
+        percent_encoding::percent_decode_str(text)
+            .decode_utf8_lossy()
+            .into_owned()
+    };
+
+    let mut readings = vec![
+        text.to_owned(),
+        decode(text),
+        decode(&text.replace('+', " ")),
+    ];
+    readings.dedup();
+    readings
 }
 
 /// The fragments of a secret to search for.
