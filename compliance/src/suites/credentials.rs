@@ -67,6 +67,16 @@ struct Token {
     fetched: Option<Vec<u8>>,
 }
 
+impl Token {
+    /// Whether the fetched token has no letter or digit. A simulated error's body has none, so this
+    /// is what a helper returns if it ignores the status.
+    fn is_blank(&self) -> bool {
+        self.fetched
+            .as_ref()
+            .is_some_and(|token| !token.iter().any(u8::is_ascii_alphanumeric))
+    }
+}
+
 fn answers(context: &Context<'_>) -> CheckResult {
     let (case, settings) = context.helper_case()?;
 
@@ -391,14 +401,20 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
 
             let is_acceptable = |token: &Token| {
                 // A later request, such as a logout, may be optional. Each login may give a new
-                // token, so only the source must then be the usual one.
-                let has_finished = interruption.after > 0 && token.source == usual.source;
+                // token, so any real one from the usual source will then do.
+                let has_finished =
+                    interruption.after > 0 && token.source == usual.source && !token.is_blank();
                 *token == usual || has_finished || fallbacks.contains(&token.source.as_str())
             };
             if !is_refusal(&result) && !result.as_ref().is_ok_and(is_acceptable) {
                 let case = format!("{host}, if {interruption}");
                 let expected = "a failure, or an [[example]] of the main block with such a status and this `answer` if it is intended";
-                findings.push(Finding::new(case, expected, describe(&result)));
+                let actual = if result.as_ref().is_ok_and(Token::is_blank) {
+                    "a token without a letter or digit, as in the body of the error".to_owned()
+                } else {
+                    describe(&result)
+                };
+                findings.push(Finding::new(case, expected, actual));
                 break;
             }
         }

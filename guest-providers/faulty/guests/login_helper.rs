@@ -40,6 +40,12 @@ impl CredentialsHelper for Faulty {
 
         let request = Request::get(&format!("{}/token", block.address))?
             .header("authorization", format!("Bearer {session}"));
+        if block.fault == "ignores_status" {
+            let body = request.send()?.body;
+            let token = String::from_utf8_lossy(body.trim_ascii());
+            return Ok(Answer::Fetched(conceal_text(&token)));
+        }
+
         match text(request) {
             Ok(token) => Ok(Answer::Fetched(conceal_text(&token))),
             Err(error) if block.fault == "quotes" => Err(format!("{error} for {session}")),
