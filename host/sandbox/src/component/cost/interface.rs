@@ -24,6 +24,7 @@ use wasmparser::types::TypesRef;
 use wasmparser::{
     CanonicalFunction, ComponentAlias, ComponentExternalKind as Kind, ComponentInstance,
     ComponentType, ComponentTypeRef, Encoding, Instance, InstanceTypeDeclaration, Payload,
+    TypeBounds,
 };
 use wasmtime::{ensure, format_err};
 
@@ -146,6 +147,14 @@ impl SectionCost<'_> {
             // The index is that of the imported item's type.
             ComponentTypeRef::Instance(index) | ComponentTypeRef::Func(index) => {
                 self.pass_item(Kind::Type, index);
+            }
+            // This only names a type, but a later import of this section may use that name. So the
+            // type is measured, for `of_item` to cover it.
+            ComponentTypeRef::Type(TypeBounds::Eq(index)) => {
+                self.definitions
+                    .sizes
+                    .of_item(self.types, Kind::Type, index);
+                self.pass(1);
             }
             _ => self.pass(1),
         }
@@ -286,7 +295,7 @@ impl TypeSizes {
             }
             Kind::Value => return 1,
             // The item is defined earlier in the current section, so its type is not known yet.
-            // The largest size so far is an estimate, not a bound: that type may be unmeasured.
+            // What it is made from has been measured, so the largest size so far stands for it.
             _ => return self.largest.max(1),
         };
 

@@ -26,6 +26,21 @@ fn instances_that_double_at_each_nesting_level_exceed_the_budget() {
 }
 
 #[test]
+fn a_type_keeps_its_size_in_the_section_that_imports_it() {
+    let exports: String = (0..2_000)
+        .map(|index| format!(r#"(export "f{index}" (func (type 0)))"#))
+        .collect();
+    let with_instances = |count: usize| {
+        let imports: String = (0..count)
+            .map(|index| format!(r#"(import "i{index}" (instance (type 1)))"#))
+            .collect();
+        format!(r#"(type (instance (type (func)) {exports})) (import "t" (type (eq 0))) {imports}"#)
+    };
+    assert!(estimate(&with_instances(10)).is_ok());
+    assert_refused(&with_instances(100), "more memory");
+}
+
+#[test]
 fn instance_cost_grows_with_the_module() {
     let module = "(core module $m (global i32 (i32.const 0)))".to_owned();
     let with_globals =
