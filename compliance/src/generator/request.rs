@@ -66,9 +66,6 @@ pub(crate) struct ObservedRequest {
     /// The encoding and the field in which a KMS returns the key, in words. The upgrade check
     /// compares this text between two releases, and shows it if it differs. It is never stored.
     pub(crate) key_in_response: String,
-    /// Whether a digest stands for a long URL or part of a network component's request. A value
-    /// that is not found may then have been sent all the same.
-    pub(crate) is_abridged: bool,
 }
 
 /// Compares only the request itself. The other fields tell the checks where its values came from,
@@ -114,7 +111,6 @@ impl ObservedRequest {
         Self {
             url,
             key_in_response: key_in_response(service),
-            is_abridged: false,
             parts,
             stored: values.chain(stored.version).collect(),
             integers,
@@ -138,12 +134,9 @@ impl ObservedRequest {
             return;
         }
 
-        let mut bounded = |bytes: &[u8]| {
-            if bytes.len() <= LONGEST_PART {
-                return String::from_utf8_lossy(bytes).into_owned();
-            }
-            self.is_abridged = true;
-            Digest::of(bytes).to_string()
+        let bounded = |bytes: &[u8]| match bytes.len() {
+            ..=LONGEST_PART => String::from_utf8_lossy(bytes).into_owned(),
+            _ => Digest::of(bytes).to_string(),
         };
 
         let separator = if self.url.is_empty() { "" } else { " " };

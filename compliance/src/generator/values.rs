@@ -122,6 +122,17 @@ pub(crate) fn in_another_case(attribute: &Attribute, value: &Value) -> Value {
     embed(attribute, Some(value), other)
 }
 
+/// A string with text before and after it, or a collection whose last string has that.
+pub(crate) fn extended(
+    attribute: &Attribute,
+    value: Option<&Value>,
+    prefix: &str,
+    suffix: &str,
+) -> Value {
+    let text = sample_text(value);
+    embed(attribute, value, format!("{prefix}{text}{suffix}"))
+}
+
 /// Whether a value is the wrong string that [`first`] includes. Also true for a value without any
 /// text, such as a number or an empty string.
 pub(crate) fn is_made_up(value: &Value) -> bool {

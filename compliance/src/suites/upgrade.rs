@@ -15,13 +15,12 @@
 //!
 //! Throughout, `context` is that of the new release, and `previous.context` that of the old one.
 
+mod merged_values;
 mod new_keys;
 mod outputs;
 mod requests;
 mod rollback;
 mod samples;
-
-use serde_json::Value;
 
 use super::properties::{Generated, blocks_for_salts, example_exchange};
 use crate::check::{Check, CheckResult, Finding, Requirement, completed, not_applicable};
@@ -46,7 +45,10 @@ const NO_CASE: &str = "no case works with both releases";
 
 const NO_DESCRIPTOR: &str = "a release has no valid descriptor";
 
-/// The budget for comparing generated blocks, in cheap calls of the component.
+const LEFT_OUT: &str = "not covered: the run is bounded, and left out some blocks";
+
+/// The budget for comparing generated blocks, and again for finding merged values, in cheap calls
+/// of the component.
 const BUDGET: u64 = 4_500;
 
 /// The budget for writing unusual metadata, and again for trying edits after the upgrade.
@@ -171,14 +173,18 @@ enum Comparison {
     Lost(String),
 }
 
+/// What each release of a network component sends for one block.
+struct SentRequests {
+    old: ObservedRequest,
+    new: ObservedRequest,
+}
+
 /// Writes data with `old`, and reads it with `new`.
 struct Releases<'a> {
     old: &'a Probe<'a>,
     new: &'a Probe<'a>,
     /// Tells a request that has only moved from one that may get another key.
     tolerance: Tolerance,
-    /// The main block, once `tolerance` has accepted the changes of its request.
-    accepted_block: Option<TrialBlock>,
     /// For a network component, metadata that the old release wrote with the test server.
     sample: Option<String>,
 }
@@ -199,7 +205,6 @@ impl<'a> Releases<'a> {
             old,
             new,
             tolerance: Tolerance::new(generated.as_ref()),
-            accepted_block: None,
             sample,
         }
     }
@@ -212,15 +217,14 @@ impl<'a> Releases<'a> {
             return;
         }
 
-        if let Some((before, after)) = self.sample_requests(main) {
-            self.tolerance.accept(&before, &after);
-            self.accepted_block = Some(main.clone());
+        if let Some(sent) = self.sample_requests(main) {
+            self.tolerance.accept(&sent.old, &sent.new);
         }
     }
 
     /// The requests with which the old and the new release of a network component read the sample.
     /// `None` if either rejects the block.
-    fn sample_requests(&self, block: &TrialBlock) -> Option<(ObservedRequest, ObservedRequest)> {
+    fn sample_requests(&self, block: &TrialBlock) -> Option<SentRequests> {
         let request = |release: &Probe<'_>| {
             release.check(block).ok()?;
             match release.read(block, self.sample.as_deref()).ok()? {
@@ -228,31 +232,10 @@ impl<'a> Releases<'a> {
                 KeySource::Recipe(_) => None,
             }
         };
-        Some((request(self.old)?, request(self.new)?))
-    }
-
-    /// Describes a value of the block that the new release alters before it sends it, as from
-    /// `Prod` to `prod`. `tolerance` misses that in a part, such as the body, that it has accepted.
-    fn edited_value(&self, block: &TrialBlock) -> Option<String> {
-        let main = self.accepted_block.as_ref()?;
-
-        let edited = block
-            .differences(main, &self.old.attributes)
-            .into_iter()
-            .filter(|attribute| !attribute.kind.is_hidden())
-            .find(|attribute| {
-                let main_value = main.value(attribute).and_then(Value::as_str);
-                let Some(Value::String(value)) = block.value(attribute) else {
-                    return false;
-                };
-                let requests_with =
-                    |value: &str| self.sample_requests(&block.with(attribute, Some(&value.into())));
-                requests::edits_value(main_value.unwrap_or_default(), value, requests_with)
-            })?;
-        Some(format!(
-            "the request changes the value of `{}`",
-            edited.name
-        ))
+        Some(SentRequests {
+            old: request(self.old)?,
+            new: request(self.new)?,
+        })
     }
 
     /// The comparison in which the new release writes, and the old one reads.
@@ -300,8 +283,7 @@ impl<'a> Releases<'a> {
             (old, Ok(new)) if *old == new => Comparison::Same,
             (_, Err(refusal)) => Comparison::Lost(refusal.to_string()),
             (KeySource::Request(old), Ok(KeySource::Request(new))) => {
-                let loss = self.tolerance.loss(old, &new);
-                match loss.or_else(|| self.edited_value(block)) {
+                match self.tolerance.loss(old, &new) {
                     Some(loss) => Comparison::Lost(loss),
                     None => Comparison::Moved(old.difference(&new)),
                 }
@@ -411,7 +393,7 @@ impl<'a> Releases<'a> {
             Some((block, comparison))
         });
         if budget.was_exceeded() || !generated.blocks.unfinished.is_empty() {
-            context.note("not covered: the run is bounded, and left out some blocks");
+            context.note(LEFT_OUT);
         }
 
         let results: Vec<_> = results.into_iter().flatten().collect();
@@ -441,14 +423,15 @@ impl<'a> Releases<'a> {
             examples.extend(self.edit_after_upgrade(context, generated));
         }
 
-        let findings = examples.iter().map(|(block, loss)| {
+        let mut findings = Vec::new();
+        for (block, loss) in examples {
             let actual = format!("this block's data is unreadable after the upgrade: {loss}");
-            Finding::of_block(&self.new.hcl(block), EXPECTED, actual)
-        });
-        Compared {
-            findings: findings.collect(),
-            count,
+            findings.push(Finding::of_block(&self.new.hcl(&block), EXPECTED, actual));
         }
+        if findings.is_empty() {
+            findings.extend(merged_values::find(context, self, generated));
+        }
+        Compared { findings, count }
     }
 
     /// Notes the first rejected block whose data even the old release cannot read under the main

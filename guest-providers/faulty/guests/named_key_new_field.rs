@@ -1,4 +1,5 @@
-//! A correct release, which sends the name in another field than `named_key_no_fault`.
+//! A correct release, which sends the name in another field than `named_key_no_fault`. It spells
+//! out `default`, which an empty name also means to the service.
 
 use keyhost_faulty_guests::named_key::{Client, Release};
 use serde_json::{Value, json};
@@ -7,7 +8,7 @@ struct Guest;
 
 impl Release for Guest {
     fn body(name: &str) -> Value {
-        json!({ "key": name })
+        json!({ "key": if name.is_empty() { "default" } else { name } })
     }
 }
 

@@ -32,7 +32,7 @@ impl<R: Release> Plugin for Client<R> {
         Descriptor {
             attributes: vec![
                 Attribute::string("address", "The server's URL.").required(),
-                Attribute::string("name", "The key's name.").required(),
+                Attribute::string("name", "A name, or `default`.").required(),
             ],
             ..crate::descriptor()
         }

@@ -11,16 +11,13 @@
 //!    counts as a field only if the new release starts to wrap keys with its value.
 //!
 //! The user's test server can show that a change of a network component's body is harmless, but
-//! only for the main block. [`edits_value`] finds the names that such a body changes in other
-//! blocks.
+//! only for the main block. [`merged_values`](super::merged_values) finds the values that such a
+//! body edits in other blocks.
 
 use std::collections::BTreeSet;
 
 use crate::generator::{ObservedRequest, PartName};
 use crate::suites::properties::Generated;
-
-/// Extends a value to one that has no special meaning, unlike `latest`. Digits have no case.
-const SUFFIX: &str = "7193";
 
 /// The parts of a request that may change between releases.
 #[derive(Default)]
@@ -89,6 +86,10 @@ impl Tolerance {
         self.accepted.extend(changed.map(|(name, _)| name.clone()));
     }
 
+    pub(super) fn has_accepted_parts(&self) -> bool {
+        !self.accepted.is_empty()
+    }
+
     /// Why the new request may not return the key of the old one. `None` if it follows the rules.
     pub(super) fn loss(&self, old: &ObservedRequest, new: &ObservedRequest) -> Option<String> {
         // A value from the metadata, such as a key version, only seems constant, because the
@@ -134,42 +135,9 @@ impl Tolerance {
     }
 }
 
-/// Whether the new release edits an attribute's `value` that the old one sends, as from `Prod` to
-/// `prod`. `main` is the attribute's value in the main block, and `requests` gives the old and the
-/// new request for a value.
-///
-/// A correct release may encode the attribute, rename its choices, or leave out a special value. So
-/// both releases must send an extension of `main`, and only the old one an extension of `value`.
-pub(super) fn edits_value(
-    main: &str,
-    value: &str,
-    requests: impl Fn(&str) -> Option<(ObservedRequest, ObservedRequest)>,
-) -> bool {
-    let is_lost = |value: &str| {
-        requests(value).is_some_and(|(old, new)| {
-            has_words(&old, value) && !has_words(&new, value) && !new.is_abridged
-        })
-    };
-    let is_kept = |value: &str| {
-        requests(value).is_some_and(|(old, new)| has_words(&old, value) && has_words(&new, value))
-    };
-
-    is_lost(value) && is_lost(&format!("{value}{SUFFIX}")) && is_kept(&format!("{main}{SUFFIX}"))
-}
-
-/// Whether a request contains each run of ASCII letters and digits in a value. JSON and forms
-/// escape the other characters in different ways, so an edit of only those goes unnoticed.
-fn has_words(request: &ObservedRequest, value: &str) -> bool {
-    value
-        .split(|character: char| !character.is_ascii_alphanumeric())
-        .all(|word| {
-            request.url.contains(word) || request.parts.iter().any(|(_, part)| part.contains(word))
-        })
-}
-
 #[cfg(test)]
 mod tests {
-    use super::{ObservedRequest, PartName, Tolerance, edits_value};
+    use super::{ObservedRequest, PartName, Tolerance};
 
     fn request(url: &str, parts: &[(&str, &str)]) -> ObservedRequest {
         let owned = |(name, value): &(&str, &str)| {
@@ -246,25 +214,6 @@ mod tests {
         let loss = |old, new| Tolerance::default().loss(old, new);
         assert!(loss(&integer, &string).is_some() && loss(&string, &integer).is_some());
         assert!(loss(&integer, &integer).is_none());
-    }
-
-    #[test]
-    fn a_new_body_may_encode_a_name_but_not_edit_it() {
-        let edits = |value, new_body: fn(&str) -> String| {
-            edits_value("state", value, |value| {
-                let old = request("a", &[("body", value)]);
-                Some((old, request("a", &[("body", &new_body(value))])))
-            })
-        };
-
-        assert!(edits("Prod", str::to_lowercase));
-        assert!(!edits("prod", str::to_lowercase));
-        assert!(!edits("Team/Prod", |name| name.replace('/', "%2F")));
-        assert!(!edits("Prod", |name| hex::encode(name.as_bytes())));
-        assert!(!edits("latest", |name| match name {
-            "latest" => String::new(),
-            _ => name.to_owned(),
-        }));
     }
 
     #[test]
