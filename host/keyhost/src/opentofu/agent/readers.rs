@@ -165,7 +165,8 @@ fn check_copied_state(
         "`tofu init` would change who can read a state that it copies",
         causes = changes,
         cause = format!("var.{name} selects the key, and all workspaces would get its one value"),
-        help = "save each workspace with `tofu state pull`, move any local state files away, initialize the new backend without migrating, and restore each with `tofu state push` and its own value"
+        help = "if the change is meant for all workspaces, undo it until the states have moved",
+        help = "if they have different values, save each with `tofu state pull`, move any local state files away, initialize the new backend without migrating, and restore each with `tofu state push` and its own value"
     );
     Err(UnitError::DifferentInputs(message).into())
 }
