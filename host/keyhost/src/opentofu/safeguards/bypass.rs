@@ -355,7 +355,7 @@ impl Check {
                 && must_be_encrypted();
         }
 
-        let Some(evidence) = self.evidence_of_use(agent, directory, data) else {
+        let Some(evidence) = self.evidence_of_use(agent, directory, data, outcome) else {
             return false;
         };
         if called_agent_from(agent, directory) || !must_be_encrypted() {
@@ -381,7 +381,13 @@ impl Check {
     }
 
     /// `data` is the module's data directory, usually `.terraform`.
-    fn evidence_of_use(&self, agent: &Agent, directory: &Path, data: &Path) -> Option<Evidence> {
+    fn evidence_of_use(
+        &self,
+        agent: &Agent,
+        directory: &Path,
+        data: &Path,
+        outcome: Outcome,
+    ) -> Option<Evidence> {
         // `init` saves the backend's settings in this file.
         if self.is_new(&data.join(STATE_FILE)) {
             return Some(Evidence::ChangedFiles);
@@ -389,7 +395,11 @@ impl Check {
         if !self.may_write {
             return None;
         }
-        if self.is_refreshed_copy(directory) {
+
+        // After a failed hook or an interrupt, Terragrunt may have refreshed the copies of many units
+        // without running anything in them. Reading all their backends would take long.
+        let may_have_run = outcome == Outcome::Succeeded || is_from_terraform(data);
+        if may_have_run && self.is_refreshed_copy(directory) {
             return Some(Evidence::ChangedFiles);
         }
 
