@@ -157,6 +157,8 @@ fn fragments(secret: &[u8]) -> impl Iterator<Item = &[u8]> {
     let encoded = secret
         .split(move |byte| !is_encoded(byte))
         .filter(|run| run.len() >= SHORTEST_ENCODED_RUN)
+        // A PEM bundle has public certificates beside its key. The run starts after `BEGIN `.
+        .filter(|run| !run.starts_with(b"CERTIFICATE-----"))
         .flat_map(|run| run.windows(FRAGMENT))
         .take(ENCODED_FRAGMENTS);
 
