@@ -6,7 +6,9 @@
 //! may encode it in any way. But an encoding keeps different values apart, and an edit *merges*
 //! some: the new release sends one request for two values that the old one told apart.
 //!
-//! An edit that merges none of the generated values, such as sorting a list, is not found.
+//! An edit that merges none of the generated values, such as sorting a list, is not found. Nor is an
+//! edited number, or an attribute that is no longer sent. An edit that the service makes anyway is
+//! reported too, because the suite cannot tell it from one that selects another key.
 
 use keyhost_policy::descriptor::Attribute;
 
@@ -44,7 +46,7 @@ pub(super) fn find(
         };
         if let Some((earlier, later)) = search.merged_pair(&budget) {
             let actual = format!(
-                "the new release sends the same request as for {}, so one of the two blocks loses its data",
+                "the new release sends the same request as for {}, so data may be lost; send the value unedited",
                 earlier.assignment(attribute)
             );
             return Some(Finding::of_block(
