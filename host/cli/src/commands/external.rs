@@ -152,11 +152,11 @@ fn provide_without_agent(
         providers.check_location_for_tofu(stored, &output.metadata)?;
     }
 
-    // `refuse_reader_changes` stops a write that would change who can decrypt. That setting applies
-    // only to the state.
+    // These stop a write that would change who can decrypt the state.
     if data == Data::State
         && let Some(stored) = stored
     {
+        providers.check_copy_for_tofu(stored, &output.metadata, options)?;
         providers.check_readers_for_tofu(address, stored, &output.metadata)?;
     }
 

@@ -2,12 +2,11 @@
 //!
 //! Every write encrypts for the readers in the checkout's configuration. From an outdated branch,
 //! it could lock out a new colleague or let a removed one back in. So the state's `stored` metadata
-//! is compared with that of the `new` key, for five purposes:
+//! is compared with that of the `new` key, for four purposes:
 //!
 //! - [`warn_about_readers`] warns about any change outside a team key. A team key needs no warning,
 //!   because it refuses a state that is newer than its key file.
 //! - [`refuse_reader_changes`] enforces the `age` setting of that name, for all readers.
-//! - [`check_copied_state`] keeps `tofu init` from giving one workspace's readers to another.
 //! - [`check_rekey`] keeps a rekey from dropping a team member whom the key file does not list.
 //! - [`check_saved_plan`] takes other readers as a sign that a plan belongs to another location.
 //!
@@ -31,7 +30,7 @@ use crate::error::{Error, Result, UnitError};
 use crate::keys::envelope::{Contents, Envelope, Kind};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::keys::key_provider::selection::{command_variable, writer};
+use crate::keys::key_provider::selection::writer;
 use crate::keys::readers::Readers;
 use crate::keys::state::StateEncryption;
 use crate::keys::state::drift::CONTEXTS;
@@ -107,8 +106,8 @@ pub(crate) fn warn_about_readers(
     }
 }
 
-/// Refuses a change of readers that the command must not make. The server calls this for each key
-/// provider that gets `stored` metadata, because any may have the state's.
+/// Refuses a change of readers that `refuse_reader_changes` or a team key forbids. The server calls
+/// this for each key provider that gets `stored` metadata, because any may have the state's.
 pub(crate) fn check_readers(
     agent: &Agent,
     unit: &Unit,
@@ -128,47 +127,12 @@ pub(crate) fn check_readers(
     // A rekey is how the user changes the readers on purpose, so the setting does not apply to it.
     if !call.is_rekey {
         let providers = session.providers();
-        check_copied_state(providers, &unit.site, caller, stored, new)?;
         return refuse_reader_changes(providers, &address, Some(&unit.site), caller, stored, new);
     }
     if session.has_team() {
         check_rekey(stored, &new()?)?;
     }
     Ok(())
-}
-
-/// Refuses a `tofu init` that would change the readers of a state while it copies several
-/// workspaces, if a variable selects the key. The user may give each workspace its own value, but
-/// `tofu` encrypts all the copies with one key.
-///
-/// `tofu` reads each state before it copies it, and keeps the originals if it fails.
-fn check_copied_state(
-    providers: &KeyProviders<'_>,
-    site: &Site,
-    caller: &Caller,
-    stored: &StoredMetadata,
-    new: impl FnOnce() -> Result<StoredMetadata>,
-) -> Result<()> {
-    if stored.is_empty() || !site.may_copy_other_workspaces(caller) {
-        return Ok(());
-    }
-    let Some(name) = command_variable(providers) else {
-        return Ok(());
-    };
-
-    let changes = access_changes(stored, &new()?);
-    if changes.is_empty() {
-        return Ok(());
-    }
-
-    let message = message!(
-        "`tofu init` would change who can read a state that it copies",
-        causes = changes,
-        cause = format!("var.{name} selects the key, and all workspaces would get its one value"),
-        help = "if the change is meant for all workspaces, undo it until the states have moved",
-        help = "if they have different values, save each with `tofu state pull`, move any local state files away, initialize the new backend without migrating, and restore each with `tofu state push` and its own value"
-    );
-    Err(UnitError::DifferentInputs(message).into())
 }
 
 /// Refuses a rekey that drops a team's member or recovery key within one generation. A member who
@@ -181,11 +145,10 @@ fn check_rekey(stored: &StoredMetadata, new: &StoredMetadata) -> Result<()> {
 }
 
 impl KeyProviders<'_> {
-    /// Applies the agent's checks of a change of readers to the `tofu` that started this process.
+    /// Applies `refuse_reader_changes` for the `tofu` that started this process.
     ///
     /// # Errors
-    /// If the state's `stored` and `new` metadata differ in readers, and the command must not
-    /// change them.
+    /// If the state's `stored` and `new` metadata differ in readers.
     #[doc(hidden)]
     pub fn check_readers_for_tofu(
         &self,
@@ -205,9 +168,6 @@ impl KeyProviders<'_> {
         };
 
         let new = || Ok(new.clone());
-        if let Some(site) = &site {
-            check_copied_state(self, site, &caller, stored, new)?;
-        }
         refuse_reader_changes(self, address, site.as_ref(), &caller, stored, new)
     }
 
@@ -323,22 +283,30 @@ fn state_files(backend: &Backend) -> Vec<PathBuf> {
         .collect()
 }
 
+/// The parts of a state that an apply fills.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct StateContents {
+    resources: Vec<IgnoredAny>,
+    outputs: BTreeMap<String, IgnoredAny>,
+}
+
+impl StateContents {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.resources.is_empty() && self.outputs.is_empty()
+    }
+}
+
 /// Whether a local state has neither resources nor outputs. `None` if it cannot be decrypted.
 fn is_empty_state(providers: &KeyProviders<'_>, path: &Path) -> Option<bool> {
-    #[derive(Deserialize)]
-    struct State {
-        resources: Vec<IgnoredAny>,
-        outputs: BTreeMap<String, IgnoredAny>,
-    }
-
     let target = providers.config.target(&TargetName::State).ok()?;
     let contents = Contents::of(file::read(path, MAXIMUM_STATE_SIZE).ok()?).ok()?;
     let opened = StateEncryption::new(target, providers)
         .open(contents, Kind::State)
         .ok()?;
 
-    let state: State = serde_json::from_slice(opened.plaintext.expose()).ok()?;
-    Some(state.resources.is_empty() && state.outputs.is_empty())
+    let state: StateContents = serde_json::from_slice(opened.plaintext.expose()).ok()?;
+    Some(state.is_empty())
 }
 
 fn with_help(error: &Error, help: &str) -> Error {

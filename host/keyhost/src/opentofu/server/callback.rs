@@ -105,11 +105,9 @@ impl Callback {
     ) -> Result<Response> {
         let operation = Operation::Tofu(self.call.clone(), stored.clone());
 
-        // The agent compares `tofu`'s environment with its own when `tofu` starts and asks for the
-        // key to write with. A `tofu` that encrypts nothing may only probe or read instead. The
-        // agent must still check that `tofu` needs no `TF_VAR_…` that `exec` hides as a secret.
-        let sends_environment = self.call.is_first(stored.as_ref())
-            || matches!(self.call.role, Role::Probe | Role::Read { .. });
+        // The agent compares `tofu`'s environment with its own, and takes from it the credentials for
+        // examining a backend.
+        let sends_environment = true;
         let response = match Client::from_environment(&self.config) {
             Some(client) => client
                 .started_by_tofu()

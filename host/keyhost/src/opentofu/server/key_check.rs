@@ -11,8 +11,10 @@
 //! 3. [`verdict`] allows the command, warns, or refuses it.
 //!
 //! [`tofu_command`] runs them for a command of `tofu`, and [`own_command`] for `rekey`, `status` and
-//! `keyhost state`.
+//! `keyhost state`. Those steps see one state, so [`copied_states`] covers a `tofu init` that moves
+//! several.
 
+pub(super) mod copied_states;
 pub(crate) mod own_command;
 pub(crate) mod proof;
 pub(super) mod tofu_command;

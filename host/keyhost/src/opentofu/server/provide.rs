@@ -27,6 +27,7 @@ use keyhost_secrets::threads::side_by_side;
 use super::call::ResolvedCall;
 use super::checks::{check_backend, check_own_block};
 use super::decrypt::other_key;
+use super::key_check::copied_states::check_copied_state;
 use super::plan_location;
 use crate::error::unit::USE_SHIM;
 use crate::error::{Error, Result, failure, plain_failure};
@@ -69,6 +70,7 @@ pub(super) fn provide(
 
     record_metadata(agent, caller, call, stored.as_ref());
     if let Some(stored) = &stored {
+        check_copied_state(agent, unit, caller, call, stored)?;
         check_readers(agent, unit, caller, call, stored)?;
         // This is set for the state during a migration to a method of the module. `tofu` truncates
         // a local state before it encrypts with that method, which keyhost has not tried. `tofu`

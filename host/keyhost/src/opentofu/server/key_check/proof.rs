@@ -12,15 +12,12 @@
 //! - The block is *opaque*: a program or service that may find the master key from the ciphertext.
 //!   It can then decrypt production's state while the block names the development key.
 
-use std::collections::BTreeMap;
 use std::slice;
 use std::time::Duration;
 
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::{Explain, Message, message};
-use serde::Deserialize;
-use serde::de::IgnoredAny;
 
 use crate::error::Result;
 use crate::keys::envelope::Envelope;
@@ -33,7 +30,7 @@ use crate::keys::method;
 use crate::keys::migration::Migration;
 use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::difference::Tofu;
-use crate::opentofu::agent::readers::{access_changes, saved_plan};
+use crate::opentofu::agent::readers::{StateContents, access_changes, saved_plan};
 use crate::opentofu::encryption::Encryption;
 use crate::opentofu::runner::messages::find_state;
 use crate::opentofu::runner::module::Module;
@@ -137,14 +134,6 @@ enum PulledState {
     LacksKey,
 }
 
-/// The parts of a state that an apply fills.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct StateContents {
-    resources: Vec<IgnoredAny>,
-    outputs: BTreeMap<String, IgnoredAny>,
-}
-
 /// What the saved plan that `tofu` applies shows about the keys at `addresses`.
 ///
 /// `tofu apply PLAN` does not show its variables. But they were known when the plan was saved, and
@@ -226,7 +215,8 @@ pub(super) fn of_state(
         return Proof::Absent.because(lacks_key);
     }
 
-    read_with_own_key(agent, unit, backend, environment)
+    let read = |module: &Module<'_>| read_with_own_key(module, workspace);
+    with_module(agent, unit, backend, environment, read)
         .and_then(|read| match read {
             PulledState::Decrypted(state, stored) => {
                 of_decrypted_state(agent, unit, command, &state, &stored)
@@ -280,8 +270,7 @@ fn of_decrypted_state(
         ["destroy" | "force-unlock", ..] | ["state", "rm", ..]
     );
     let may_fill_state = command.plans_or_writes() && !adds_nothing;
-    let is_empty = state.resources.is_empty() && state.outputs.is_empty();
-    if is_empty && may_fill_state {
+    if state.is_empty() && may_fill_state {
         return Ok(Proof::Empty.because(message!(
             "the state of the workspace {workspace} is empty, but already has keyhost's key",
             help = "before you select another key, delete that state, for example with `tofu workspace delete`"
@@ -290,20 +279,20 @@ fn of_decrypted_state(
     Ok(Proof::for_read(providers).into())
 }
 
-/// Runs `tofu state pull` with the `environment` of the calling `tofu`, which has the backend's
-/// credentials. The nested `tofu` has read-only access, so it requests no key to write with, and
-/// does not start the key check again.
-fn read_with_own_key(
+/// Opens `backend` for a nested `tofu`. That gets the `environment` of the calling one, which has
+/// the backend's credentials.
+pub(super) fn with_module<T>(
     agent: &Agent,
     unit: &Unit,
     backend: &Backend,
     environment: &Environment,
-) -> Result<PulledState> {
+    examine: impl FnOnce(&Module<'_>) -> Result<T>,
+) -> Result<T> {
     // That `tofu` gets its key through a socket. An agent that handles a single call in its own
     // process has none, so it starts a server for the duration of the read.
     if agent.socket.get().is_none() {
         let server = Server::start(Agent::new(agent.options.clone())?)?;
-        return read_with_own_key(server.agent(), unit, backend, environment);
+        return with_module(server.agent(), unit, backend, environment, examine);
     }
 
     let encryption = match agent.callback_program.get() {
@@ -326,11 +315,15 @@ fn read_with_own_key(
     let mut site = unit.site.clone();
     site.backend = backend.clone();
     site.next_backend = None;
-    let module = Module::at(runner, Location::new(site), launch)?;
+    examine(&Module::at(runner, Location::new(site), launch)?)
+}
 
+/// Runs `tofu state pull`. It has read-only access, so it requests no key to write with, and does
+/// not start the key check again.
+fn read_with_own_key(module: &Module<'_>, workspace: &str) -> Result<PulledState> {
     let lock_timeout = Duration::ZERO;
     let read = module.observe(
-        &unit.workspace,
+        workspace,
         &module.read_only(),
         &["state", "pull"],
         lock_timeout,

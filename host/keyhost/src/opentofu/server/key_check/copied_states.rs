@@ -1,0 +1,117 @@
+//! Keeps `tofu init` from giving one workspace's readers to another.
+//!
+//! If a variable selects the key, the user may give each workspace its own value. But a `tofu init`
+//! that moves states to another backend encrypts them all with the key of its one value. keyhost
+//! cannot tell that from an intended change, so it refuses any change of readers in such a move.
+//!
+//! `tofu` decrypts each state before it copies it, and keeps the originals if it fails. So the check
+//! runs on each request that has a state's *stored* metadata.
+
+use keyhost_config::target::TargetName;
+use keyhost_secrets::message::message;
+
+use super::proof::with_module;
+use crate::error::{Result, UnitError};
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::key_provider::selection::{command_variable, writer};
+use crate::opentofu::agent::protocol::Call;
+use crate::opentofu::agent::readers::access_changes;
+use crate::opentofu::agent::{Agent, Options};
+use crate::opentofu::runner::module::Module;
+use crate::opentofu::state_resolution::caller::Caller;
+use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::resolver::Unit;
+
+/// Checks a call of the generated `TF_ENCRYPTION`.
+pub(crate) fn check_copied_state(
+    agent: &Agent,
+    unit: &Unit,
+    caller: &Caller,
+    call: &Call,
+    stored: &StoredMetadata,
+) -> Result<()> {
+    let session = agent.session(&unit.loaded);
+    match writer(session.providers(), &TargetName::State) {
+        Some(address) if call.target == TargetName::State => {
+            let new = || Ok(agent.encryption_key(&session, &address)?.metadata);
+            refuse_other_readers(agent, unit, caller, stored, new)
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Refuses the command if it copies several states, and the `new` key has other readers than the
+/// `stored` one.
+fn refuse_other_readers(
+    agent: &Agent,
+    unit: &Unit,
+    caller: &Caller,
+    stored: &StoredMetadata,
+    new: impl FnOnce() -> Result<StoredMetadata>,
+) -> Result<()> {
+    if stored.is_empty() || !unit.site.may_copy_other_workspaces(caller) {
+        return Ok(());
+    }
+    let session = agent.session(&unit.loaded);
+    let Some(name) = command_variable(session.providers()) else {
+        return Ok(());
+    };
+
+    let changes = access_changes(stored, &new()?);
+    if changes.is_empty() || is_only_remote_workspace(agent, unit, caller) {
+        return Ok(());
+    }
+
+    let message = message!(
+        "`tofu init` would change who can read a state that it copies",
+        causes = changes,
+        cause = format!("var.{name} selects the key, and all workspaces would get its one value"),
+        help = "if the change is meant for all workspaces, undo it until the states have moved",
+        help = "if they have different values, save each with `tofu state pull`, move any local state files away, initialize the new backend without migrating, and restore each with `tofu state push` and its own value"
+    );
+    Err(UnitError::DifferentInputs(message).into())
+}
+
+/// Whether the states come from a remote backend that lists only the selected workspace. False if
+/// the list is unavailable or may be incomplete.
+fn is_only_remote_workspace(agent: &Agent, unit: &Unit, caller: &Caller) -> bool {
+    let source = unit.site.migration_source(&caller.command);
+    let Some(source) = source.filter(|backend| !backend.is_local()) else {
+        return false;
+    };
+    let Some(environment) = &caller.environment else {
+        return false;
+    };
+
+    let list = |module: &Module<'_>| module.list_workspaces();
+    with_module(agent, unit, &source, environment, list)
+        .is_ok_and(|(names, gap)| names == [caller.workspace()] && gap.is_none())
+}
+
+impl KeyProviders<'_> {
+    /// Applies the agent's check of copied states to the `tofu` that started this process.
+    /// `options` describe this configuration.
+    ///
+    /// # Errors
+    /// If it copies several states, and would change the readers of the one with `stored` metadata.
+    #[doc(hidden)]
+    pub fn check_copy_for_tofu(
+        &self,
+        stored: &StoredMetadata,
+        new: &StoredMetadata,
+        options: impl FnOnce() -> Result<Options>,
+    ) -> Result<()> {
+        let environment = Environment::current();
+        let caller = Caller::started_by_tofu(&environment).with_environment(&environment);
+        // Most commands need no agent to find their backends.
+        let is_init = caller.command.words().first() == Some(&"init");
+        if !is_init || command_variable(self).is_none() || access_changes(stored, new).is_empty() {
+            return Ok(());
+        }
+
+        let agent = Agent::new(options()?.context(self.config.context().clone()))?;
+        let unit = agent.resolve(&caller)?;
+        refuse_other_readers(&agent, &unit, &caller, stored, || Ok(new.clone()))
+    }
+}
