@@ -153,13 +153,21 @@ fn keep_config(global: &Global, command: &Init, config: &Path) -> anyhow::Result
     // methods.
     let found = global.load_config()?;
     tofu::standalone(&found, files::parent(config), &[], Form::Environment)?;
-    ensure!(
-        !tofu::is_unencrypted(&found, &TargetName::State),
-        message!(
+    if tofu::is_unencrypted(&found, &TargetName::State) {
+        // `found` is a parent's file if this one has no `state` or `plan` block.
+        ensure!(
+            found.has_target(&TargetName::State),
+            message!(
+                "{} has no `state` block",
+                files::shown(&global.config_path()),
+                help = "add a `state` block to its `encryption` block"
+            )
+        );
+        bail!(message!(
             "{name} already exists, and does not encrypt states",
             help = "change the method in its `state` block, or remove the file"
-        )
-    );
+        ));
+    }
 
     let mut report =
         format!("kept the existing {name}; if it came with the repository, review it before use\n");
