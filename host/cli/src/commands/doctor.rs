@@ -124,6 +124,25 @@ impl Report {
             self.rows.retain(|row| row.subject != subject);
         }
     }
+
+    /// Removes the row of an unapproved component if a block's row has the same refusal. Not every
+    /// block is checked, for example under `exec` or if the store is unusable.
+    fn withdraw_repeated_refusal(&mut self, component: &ComponentConfig) {
+        let Err(refusal) = component.require_approval() else {
+            return;
+        };
+        let refusal = refusal.to_string();
+        let headline = refusal.lines().next().unwrap_or_default();
+
+        let subject = component_subject(component);
+        let is_repeated = self
+            .rows
+            .iter()
+            .any(|row| row.subject != subject && row.text.contains(headline));
+        if is_repeated {
+            self.rows.retain(|row| row.subject != subject);
+        }
+    }
 }
 
 pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
@@ -177,7 +196,7 @@ fn check_config(global: &Global, report: &mut Report) {
     let has_key_problem = report.exit_code.is_some();
 
     check_secret_files(global, &config, report);
-    check_components(global, &providers, &config, has_agent, report);
+    check_components(global, &config, report);
 
     // The methods would repeat the error of a key provider or a variable.
     if !has_key_problem {
@@ -202,6 +221,10 @@ fn check_config(global: &Global, report: &mut Report) {
         report.add("module", Err(error));
     }
     check_plugins(global, &config, has_agent, report);
+
+    for component in config.components() {
+        report.withdraw_repeated_refusal(component);
+    }
 }
 
 fn is_under_exec(global: &Global) -> bool {
@@ -300,38 +323,28 @@ fn check_secret_files(global: &Global, config: &Config, report: &mut Report) {
 }
 
 /// Checks that component files are approved and load, including unused ones.
-fn check_components(
-    global: &Global,
-    providers: &KeyProviders<'_>,
-    config: &Config,
-    has_agent: bool,
-    report: &mut Report,
-) {
+fn check_components(global: &Global, config: &Config, report: &mut Report) {
     for component in config.components() {
         // A bundled component is part of keyhost, and has no file.
         if component.official.is_some() {
             continue;
         }
 
-        let name = format!("component \"{}\"", component.name);
-        let blocks: Vec<_> = PluginKind::ALL
-            .into_iter()
-            .flat_map(|kind| config.addresses(kind))
-            .filter(|address| address.kind() == component.name)
-            .collect();
-
+        let name = component_subject(component);
+        // No other check covers a component that only another member of the team key uses.
         if let Err(refusal) = component.require_approval() {
-            // The check of a block reports this too, but no block is checked under `exec`, nor one
-            // that only serves as a member of the team key.
-            if has_agent || blocks.iter().all(|block| providers.is_only_member(block)) {
-                report.add(&name, Err(error::refused_component(refusal)));
-            }
+            report.add(&name, Err(error::refused_component(refusal)));
             continue;
         }
 
+        let is_used = PluginKind::ALL
+            .into_iter()
+            .flat_map(|kind| config.addresses(kind))
+            .any(|address| address.kind() == component.name);
+
         // The check of a block that uses the component reports why it does not load.
         let loaded = visible_attributes(global, config, component);
-        if blocks.is_empty() {
+        if !is_used {
             report.add(&name, loaded.map(|_| "ready, but unused".to_owned()));
         } else if let Ok(lines) = loaded {
             for line in &lines {
@@ -339,6 +352,10 @@ fn check_components(
             }
         }
     }
+}
+
+fn component_subject(component: &ComponentConfig) -> String {
+    format!("component \"{}\"", component.name)
 }
 
 /// Suggests a team key. If there already is one, notes how an outsider could still forge a state:
