@@ -60,8 +60,9 @@ impl<'a> Services<'a> {
                 .is_ok_and(|another| another.keys.encryption_key == key)
         };
         if is_new && !is_constant() {
+            // `doctor` prints this too, and creates the key only in a copy of the store.
             let message = message!(
-                "the store had no key from this provider, so keyhost created a new one",
+                "the store has no key from this provider yet, so its first use creates a new one",
                 cause = "values that are derived from it differ from those of any other store, such as a fresh runner's",
                 help = "if they must be the same everywhere, share one store, as with `storage \"redis\"`"
             );
