@@ -58,8 +58,8 @@ pub(crate) fn confirm_all(providers: &KeyProviders<'_>) -> Result<()> {
     let decrypting = confirm_targets(providers)?;
     let of_plugins = providers_of_plugins(providers);
     confirm_network_keys(providers, &of_plugins)?;
-    // A fallback's provider may also create a plugin's key, in a process that cannot prompt.
-    confirm_offline_except(providers, &(&decrypting - &of_plugins))?;
+    confirm_offline_except(providers, &decrypting)?;
+    confirm_read_secrets(providers, &of_plugins)?;
     require_same(providers, &providers.config.method_secrets()?)
 }
 
@@ -72,6 +72,20 @@ fn confirm_offline_except(
     let secrets = providers.config.key_secrets_of(|address| {
         !decrypting.contains(address) && providers.blocks.is_offline(address)
     })?;
+    require_same(providers, &secrets)
+}
+
+/// Confirms the secrets that were read for the offline providers `of_plugins`. Even a fallback's
+/// provider may create a plugin's key, in a process that cannot prompt. A given secret was not typed
+/// at a prompt, and a user who only decrypts may give an older passphrase than its source has.
+fn confirm_read_secrets(
+    providers: &KeyProviders<'_>,
+    of_plugins: &BTreeSet<Address>,
+) -> Result<()> {
+    let mut secrets = providers.config.key_secrets_of(|address| {
+        of_plugins.contains(address) && providers.blocks.is_offline(address)
+    })?;
+    secrets.retain(|secret| !secret.is_given);
     require_same(providers, &secrets)
 }
 
