@@ -19,6 +19,9 @@
 //! The first two use a [recovery](crate::recovery) identity if one is set. Within the crate,
 //! `local_stored_key` and `shared_provider_key` are their counterparts that ignore it.
 //! `local_stored_key` also bypasses the agent.
+//!
+//! Either of the two may serve `tofu`, which re-encrypts a state that a fallback has decrypted. So
+//! both apply `team::check_fallback_member`, and `read_only_key` does not.
 
 pub mod metadata;
 pub mod output;
@@ -223,8 +226,20 @@ impl<'a> KeyProviders<'a> {
     /// The key of existing data. If a recovery identity is set, only that identity is tried.
     ///
     /// # Errors
-    /// [`Error`] if a provider of the chain cannot recover its key.
+    /// [`Error`] if a provider of the chain cannot recover its key, or if the states' team key has
+    /// the provider as a member, with another passphrase.
     pub fn decryption_key(
+        &self,
+        address: &Address,
+        stored: &StoredMetadata,
+    ) -> Result<DecryptionKey> {
+        let key = self.read_only_key(address, stored)?;
+        team::check_fallback_member(self, address)?;
+        Ok(key)
+    }
+
+    /// As [`KeyProviders::decryption_key`], for a caller that moves no state to a team key.
+    pub(super) fn read_only_key(
         &self,
         address: &Address,
         stored: &StoredMetadata,
@@ -280,14 +295,17 @@ impl<'a> KeyProviders<'a> {
     /// If a recovery identity is set but fails, this also tries the provider.
     ///
     /// # Errors
-    /// [`Error::Metadata`] if the key is refused.
+    /// [`Error::Metadata`] if the key is refused, and [`TeamError`](crate::TeamError) if the states'
+    /// team key has the provider as a member, with another passphrase.
     pub fn shared_decryption_key(
         &self,
         address: &Address,
         stored: &StoredMetadata,
     ) -> Result<DecryptionKey> {
         let Some(identity) = &self.recovery_identity else {
-            return self.shared_provider_key(address, stored);
+            let key = self.shared_provider_key(address, stored)?;
+            team::check_fallback_member(self, address)?;
+            return Ok(key);
         };
         let reason = match identity.unwrap_key(stored, &self.user.prompter()) {
             Ok(key) => return Ok(key),

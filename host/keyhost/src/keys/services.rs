@@ -175,7 +175,7 @@ fn stable_key(
     let record = record.ok_or(Error::DamagedStorage)?;
     let record: KeyRecord =
         serde_json::from_slice(record.expose()).map_err(|_| Error::DamagedStorage)?;
-    let key = providers.decryption_key(address, &record.metadata)?.key;
+    let key = providers.read_only_key(address, &record.metadata)?.key;
     if Digest::of(key.expose()).to_string() != record.digest {
         return Err(Error::ChangedKey {
             address: address.clone(),

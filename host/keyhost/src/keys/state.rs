@@ -153,6 +153,18 @@ impl<'a> StateEncryption<'a> {
         let open = || self.open_with_source(contents, kind, ParseExtent::Whole);
         let (new_key, opened) = side_by_side(|| self.new_key(), open);
         let (opened, source) = opened?;
+
+        let opener = self
+            .target
+            .methods
+            .iter()
+            .find(|named| named.address == opened.method);
+        if opened.by_fallback
+            && let Some(provider) = opener.and_then(|named| named.method.key_provider())
+        {
+            super::team::check_fallback_member(self.providers, provider)?;
+        }
+
         Ok(Rotated {
             sealed: self.seal_with_key(opened.plaintext, kind, new_key?, source)?,
             opened_by: opened.method,
@@ -270,9 +282,9 @@ impl<'a> StateEncryption<'a> {
             TargetName::Storage => self.providers.lasting_key(address, metadata),
             TargetName::Plan => {
                 self.providers.check_plan(address, metadata)?;
-                self.providers.decryption_key(address, metadata)
+                self.providers.read_only_key(address, metadata)
             }
-            _ => self.providers.decryption_key(address, metadata),
+            _ => self.providers.read_only_key(address, metadata),
         }
     }
 

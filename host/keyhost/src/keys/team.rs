@@ -161,54 +161,28 @@ impl Team {
         Ok(Arc::clone(cached.insert(Arc::new(secrets))))
     }
 
-    /// Fails if a fallback of the states is also a member, but has another passphrase here than in
-    /// the key file.
-    ///
-    /// `team convert` makes the old passphrase both a member and the fallback, and may not have seen
-    /// that each environment has its own. A user with a private key could then move prod's state to
-    /// a key that dev's passphrase unlocks.
-    fn check_fallback_members(&self, providers: &KeyProviders<'_>) -> Result<()> {
-        // Another team's file may list a provider whose name is also used here.
-        if providers.blocks.team_of(&TargetName::State).as_ref() != Some(&self.block.address) {
-            return Ok(());
-        }
-
-        let methods = providers.config.target(&TargetName::State)?.methods;
+    /// Whether the provider at `address` is a member, and has another passphrase or key here than
+    /// the only one that the key file has had for it.
+    fn has_other_key_for(&self, providers: &KeyProviders<'_>, address: &Address) -> bool {
         let contents = &self.file.contents;
-        for member in &contents.members {
-            let Holder::Provider(key) = &member.holder else {
-                continue;
-            };
-            let address = &key.address;
-            let is_fallback = methods
-                .iter()
-                .any(|named| named.method.key_provider() == Some(address));
-            // After a member's passphrase was replaced, the fallback needs the old one.
-            let was_replaced = contents
-                .generations
-                .iter()
-                .flat_map(|generation| &generation.removed)
-                .any(|removal| removal.id == address.to_string());
-            // The test must not cost each write a prompt or a request.
-            let is_silent = Effort::of(&providers.blocks, key) == Effort::Silent;
-
-            // An error shows no difference: a user with a private key need not have the passphrase.
-            if is_fallback
-                && !was_replaced
-                && is_silent
-                && let Ok(None) = key.try_unwrap_secret(providers, &member.secret)
-            {
-                let message = message!(
-                    "the passphrase or key of {address} differs from the one in {}",
-                    self.block.name(),
-                    cause =
-                        "whoever has that other one could read what is encrypted with the team key",
-                    help = "correct it; if it differs by environment, give each its own key file, or run `keyhost team remove {address}`"
-                );
-                return Err(refused(for_key(message, self.block.key_option())));
-            }
+        // After a member's passphrase was replaced, the states may still need the old one.
+        let was_replaced = contents
+            .generations
+            .iter()
+            .flat_map(|generation| &generation.removed)
+            .any(|removal| removal.id == address.to_string());
+        if was_replaced {
+            return false;
         }
-        Ok(())
+
+        contents.members.iter().any(|member| match &member.holder {
+            // The test must cost no prompt or request, and an error shows no difference.
+            Holder::Provider(key) if key.address == *address => {
+                Effort::of(&providers.blocks, key) == Effort::Silent
+                    && matches!(key.try_unwrap_secret(providers, &member.secret), Ok(None))
+            }
+            _ => false,
+        })
     }
 
     /// Reports each member that is an `age` block whose recipients were edited. Such an edit has no
@@ -457,6 +431,37 @@ pub(crate) fn require_own_access(providers: &KeyProviders<'_>, address: &Address
 
     let team = Team::load(providers, &team)?;
     team.block.require_own_access(providers, &team.file)
+}
+
+/// Fails if the provider at `address` is a member of the states' team key, but has another
+/// passphrase here than in the key file. Call it when that provider, as a fallback, has recovered the
+/// key of data that may then move to the team key.
+///
+/// `team convert` makes the old passphrase both a member and the fallback, and may not have seen
+/// that each environment has its own. A user with a private key could then move prod's state to a
+/// key that dev's passphrase unlocks. A state that has moved needs no fallback, so its users may
+/// give any passphrase.
+pub(super) fn check_fallback_member(providers: &KeyProviders<'_>, address: &Address) -> Result<()> {
+    // An agent checks the keys that it recovers, and a recovery identity needs no passphrase.
+    if providers.has_agent() || providers.has_recovery_identity() {
+        return Ok(());
+    }
+    // An unusable key file is reported when its key is needed.
+    let team = providers
+        .blocks
+        .team_of(&TargetName::State)
+        .and_then(|team| Team::load(providers, &team).ok());
+    let Some(team) = team.filter(|team| team.has_other_key_for(providers, address)) else {
+        return Ok(());
+    };
+
+    let message = message!(
+        "the passphrase or key of {address} differs from the one in {}",
+        team.block.name(),
+        cause = "whoever has that other one could read what is encrypted with the team key",
+        help = "correct it; if it differs by environment, give each its own key file, or run `keyhost team remove {address}`"
+    );
+    Err(refused(for_key(message, team.block.key_option())))
 }
 
 /// The cost of unlocking through a member, cheapest first.

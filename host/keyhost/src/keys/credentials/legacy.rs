@@ -65,7 +65,7 @@ impl LegacyTokens<'_, '_> {
         let providers = &self.services.providers;
         if let Some(address) = chosen {
             let key = match self.metadata(address)? {
-                Some(metadata) => providers.decryption_key(address, &metadata)?.key,
+                Some(metadata) => providers.read_only_key(address, &metadata)?.key,
                 // The legacy helper stored no metadata for a literal key. The user can supply that
                 // key through a `static` provider, which needs no metadata.
                 None => {

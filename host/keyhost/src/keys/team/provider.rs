@@ -146,7 +146,6 @@ impl Provider for TeamProvider<'_> {
             recovery::check_block(self.providers.config, &self.team)?;
             let contents = &self.team.file.contents;
             let secret = self.secret(contents.generations.len() - 1)?;
-            self.team.check_fallback_members(self.providers)?;
 
             let entry = Entry::generate(contents.current().reference)?;
             let metadata = entry.serialize(&secret, None)?;

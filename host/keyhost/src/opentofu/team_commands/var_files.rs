@@ -5,8 +5,8 @@
 //! environment, as with `env/dev.tfvars` and `env/prod.tfvars`. So the value in each such file is
 //! compared with the one that the command has.
 //!
-//! A pattern shows only the files of this checkout. If an absent one has another passphrase, the
-//! team key refuses to encrypt with that value later, in `Team::check_fallback_members`.
+//! A pattern shows only the files of this checkout. If an absent one has another passphrase,
+//! `check_fallback_member` later keeps its state from moving to the team key.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

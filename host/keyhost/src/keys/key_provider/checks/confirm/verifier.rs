@@ -58,7 +58,7 @@ impl Verifier {
             return false;
         };
         providers
-            .decryption_key(&address, &self.metadata)
+            .read_only_key(&address, &self.metadata)
             .is_ok_and(|found| check_value(&found.key) == self.check)
     }
 
