@@ -7,7 +7,10 @@
 //! `tofu` decrypts each state before it copies it, and keeps the originals if it fails. So the check
 //! runs on each request that has a state's *stored* metadata.
 
+use std::time::Duration;
+
 use keyhost_config::target::TargetName;
+use keyhost_config::workspace;
 use keyhost_secrets::message::message;
 
 use super::proof::with_module;
@@ -73,8 +76,8 @@ fn refuse_other_readers(
     Err(UnitError::DifferentInputs(message).into())
 }
 
-/// Whether the states come from a remote backend that lists only the selected workspace. False if
-/// the list is unavailable or may be incomplete.
+/// Whether the states come from a remote backend in which no workspace but the selected one has a
+/// state. False if its list of workspaces is unavailable or may be incomplete.
 fn is_only_remote_workspace(agent: &Agent, unit: &Unit, caller: &Caller) -> bool {
     let source = unit.site.migration_source(&caller.command);
     let Some(source) = source.filter(|backend| !backend.is_local()) else {
@@ -84,9 +87,32 @@ fn is_only_remote_workspace(agent: &Agent, unit: &Unit, caller: &Caller) -> bool
         return false;
     };
 
-    let list = |module: &Module<'_>| module.list_workspaces();
-    with_module(agent, unit, &source, environment, list)
-        .is_ok_and(|(names, gap)| names == [caller.workspace()] && gap.is_none())
+    let is_only = |module: &Module<'_>| {
+        let (mut others, gap) = module.list_workspaces()?;
+        if gap.is_some() {
+            return Ok(false);
+        }
+
+        others.retain(|name| name != caller.workspace());
+        // A backend lists the default workspace even if that has no state.
+        if others == [workspace::DEFAULT] {
+            return lacks_default_state(module);
+        }
+        Ok(others.is_empty())
+    };
+    with_module(agent, unit, &source, environment, is_only).unwrap_or(false)
+}
+
+/// This does not wait for a lock, because the calling `tofu` may hold it.
+fn lacks_default_state(module: &Module<'_>) -> Result<bool> {
+    let lock_timeout = Duration::ZERO;
+    let read = module.observe(
+        workspace::DEFAULT,
+        &module.read_only(),
+        &["state", "list", "-no-color"],
+        lock_timeout,
+    )?;
+    Ok(read.has_no_state())
 }
 
 impl KeyProviders<'_> {
