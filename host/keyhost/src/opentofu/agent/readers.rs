@@ -25,12 +25,10 @@ use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use super::Agent;
-use super::protocol::Call;
 use crate::error::{Error, Result, UnitError};
 use crate::keys::envelope::{Contents, Envelope, Kind};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::keys::key_provider::selection::writer;
 use crate::keys::readers::Readers;
 use crate::keys::state::StateEncryption;
 use crate::keys::state::drift::CONTEXTS;
@@ -106,38 +104,9 @@ pub(crate) fn warn_about_readers(
     }
 }
 
-/// Refuses a change of readers that `refuse_reader_changes` or a team key forbids. The server calls
-/// this for each key provider that gets `stored` metadata, because any may have the state's.
-pub(crate) fn check_readers(
-    agent: &Agent,
-    unit: &Unit,
-    caller: &Caller,
-    call: &Call,
-    stored: &StoredMetadata,
-) -> Result<()> {
-    let session = agent.session(&unit.loaded);
-    let Some(address) = writer(session.providers(), &TargetName::State) else {
-        return Ok(());
-    };
-    if call.target != TargetName::State {
-        return Ok(());
-    }
-
-    let new = || Ok(agent.encryption_key(&session, &address)?.metadata);
-    // A rekey is how the user changes the readers on purpose, so the setting does not apply to it.
-    if !call.is_rekey {
-        let providers = session.providers();
-        return refuse_reader_changes(providers, &address, Some(&unit.site), caller, stored, new);
-    }
-    if session.has_team() {
-        check_rekey(stored, &new()?)?;
-    }
-    Ok(())
-}
-
 /// Refuses a rekey that drops a team's member or recovery key within one generation. A member who
 /// was added on another branch has the team's secret, so the rekey would only hide that access.
-fn check_rekey(stored: &StoredMetadata, new: &StoredMetadata) -> Result<()> {
+pub(crate) fn check_rekey(stored: &StoredMetadata, new: &StoredMetadata) -> Result<()> {
     match Readers::of(stored).unlisted(&Readers::of(new)).first() {
         Some(reader) => Err(TeamError::UnlistedReader(reader.clone()).into()),
         None => Ok(()),
@@ -229,7 +198,7 @@ pub(crate) fn may_refuse_reader_changes(providers: &KeyProviders<'_>, address: &
 
 /// Fails if the setting is on and the command would change the readers. A change of the context
 /// alone is allowed. `new` runs only if needed.
-fn refuse_reader_changes(
+pub(crate) fn refuse_reader_changes(
     providers: &KeyProviders<'_>,
     address: &Address,
     site: Option<&Site>,
@@ -239,7 +208,10 @@ fn refuse_reader_changes(
 ) -> Result<()> {
     // Even a plain `init` writes, if the user accepts its offer to copy the local states.
     let source = site.and_then(|site| site.migration_source(&caller.command));
-    let local_states = source.as_ref().map(state_files).unwrap_or_default();
+    let local_states = source
+        .as_ref()
+        .map(Backend::existing_local_states)
+        .unwrap_or_default();
     let only_reads = caller.command.only_reads_state();
     if stored.is_empty() || (only_reads && local_states.is_empty()) {
         return Ok(());
@@ -272,15 +244,6 @@ fn refuse_reader_changes(
         shown(offered)
     );
     Err(with_help(&error, &help))
-}
-
-fn state_files(backend: &Backend) -> Vec<PathBuf> {
-    backend
-        .local_workspaces()
-        .iter()
-        .filter(|name| backend.has_local_state(name))
-        .filter_map(|name| backend.state_path(name))
-        .collect()
 }
 
 /// The parts of a state that an apply fills.

@@ -33,11 +33,14 @@ use crate::error::unit::USE_SHIM;
 use crate::error::{Error, Result, failure, plain_failure};
 use crate::keys::decision::Key;
 use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::key_provider::selection::writer;
 use crate::keys::team::require_own_access;
 use crate::mutex::lock;
 use crate::opentofu::agent::journal::EventKind;
 use crate::opentofu::agent::protocol::{Call, Decryption, DecryptionKeys, HexKey, Response, Role};
-use crate::opentofu::agent::readers::{check_readers, check_saved_plan, warn_about_readers};
+use crate::opentofu::agent::readers::{
+    check_rekey, check_saved_plan, refuse_reader_changes, warn_about_readers,
+};
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::state_resolution::caller::Caller;
 
@@ -70,8 +73,7 @@ pub(super) fn provide(
 
     record_metadata(agent, caller, call, stored.as_ref());
     if let Some(stored) = &stored {
-        check_copied_state(agent, unit, caller, call, stored)?;
-        check_readers(agent, unit, caller, call, stored)?;
+        request.check_readers(stored)?;
         // This is set for the state during a migration to a method of the module. `tofu` truncates
         // a local state before it encrypts with that method, which keyhost has not tried. `tofu`
         // itself makes no backup if the contents are unchanged.
@@ -111,6 +113,35 @@ impl KeyRequest<'_> {
             // Without a server, `Role::Copy` stores no metadata.
             let keys = if self.is_serving { written_keys } else { own };
             check_own_block(unit, &address, Some(keys))?;
+        }
+        Ok(())
+    }
+
+    /// Refuses a change of the state's readers that the command must not make. This runs for each
+    /// key provider that gets `stored` metadata, because any may have the state's.
+    fn check_readers(&self, stored: &StoredMetadata) -> Result<()> {
+        let Self { agent, session, .. } = *self;
+        let ResolvedCall {
+            call, caller, unit, ..
+        } = self.resolved;
+        let providers = session.providers();
+        let Some(address) = writer(providers, &TargetName::State) else {
+            return Ok(());
+        };
+        if call.target != TargetName::State {
+            return Ok(());
+        }
+
+        let new = || Ok(agent.encryption_key(session, &address)?.metadata);
+        check_copied_state(agent, unit, caller, stored, new)?;
+        // A rekey is how the user changes the readers on purpose, so `refuse_reader_changes` does
+        // not apply to it.
+        if !call.is_rekey {
+            let site = Some(&unit.site);
+            return refuse_reader_changes(providers, &address, site, caller, stored, new);
+        }
+        if session.has_team() {
+            check_rekey(stored, &new()?)?;
         }
         Ok(())
     }

@@ -84,10 +84,9 @@ fn creates_on_opening(backend: &Backend, workspace: &str) -> bool {
 pub(super) fn copies_local_state(unit: &Unit, command: &CommandLine) -> bool {
     let current = &unit.site.backend;
     let keeps_location = || backend_after_command(unit).covers(current);
-    let has_state = |name: &String| current.has_local_state(name);
     command.words().first() == Some(&"init")
         && !keeps_location()
-        && current.local_workspaces().iter().any(has_state)
+        && !current.existing_local_states().is_empty()
 }
 
 /// The backend that `-state` or `-state-out` selects in place of a local one.

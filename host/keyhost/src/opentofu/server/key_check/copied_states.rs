@@ -9,7 +9,6 @@
 
 use std::time::Duration;
 
-use keyhost_config::target::TargetName;
 use keyhost_config::workspace;
 use keyhost_secrets::message::message;
 
@@ -17,8 +16,7 @@ use super::proof::with_module;
 use crate::error::{Result, UnitError};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::keys::key_provider::selection::{command_variable, writer};
-use crate::opentofu::agent::protocol::Call;
+use crate::keys::key_provider::selection::command_variable;
 use crate::opentofu::agent::readers::access_changes;
 use crate::opentofu::agent::{Agent, Options};
 use crate::opentofu::runner::module::Module;
@@ -26,27 +24,9 @@ use crate::opentofu::state_resolution::caller::Caller;
 use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::resolver::Unit;
 
-/// Checks a call of the generated `TF_ENCRYPTION`.
-pub(crate) fn check_copied_state(
-    agent: &Agent,
-    unit: &Unit,
-    caller: &Caller,
-    call: &Call,
-    stored: &StoredMetadata,
-) -> Result<()> {
-    let session = agent.session(&unit.loaded);
-    match writer(session.providers(), &TargetName::State) {
-        Some(address) if call.target == TargetName::State => {
-            let new = || Ok(agent.encryption_key(&session, &address)?.metadata);
-            refuse_other_readers(agent, unit, caller, stored, new)
-        }
-        _ => Ok(()),
-    }
-}
-
 /// Refuses the command if it copies several states, and the `new` key has other readers than the
 /// `stored` one.
-fn refuse_other_readers(
+pub(crate) fn check_copied_state(
     agent: &Agent,
     unit: &Unit,
     caller: &Caller,
@@ -129,15 +109,16 @@ impl KeyProviders<'_> {
         options: impl FnOnce() -> Result<Options>,
     ) -> Result<()> {
         let environment = Environment::current();
-        let caller = Caller::started_by_tofu(&environment).with_environment(&environment);
+        let caller = Caller::started_by_tofu(&environment);
         // Most commands need no agent to find their backends.
         let is_init = caller.command.words().first() == Some(&"init");
         if !is_init || command_variable(self).is_none() || access_changes(stored, new).is_empty() {
             return Ok(());
         }
 
+        let caller = caller.with_environment(&environment);
         let agent = Agent::new(options()?.context(self.config.context().clone()))?;
         let unit = agent.resolve(&caller)?;
-        refuse_other_readers(&agent, &unit, &caller, stored, || Ok(new.clone()))
+        check_copied_state(&agent, &unit, &caller, stored, || Ok(new.clone()))
     }
 }

@@ -90,6 +90,15 @@ impl Backend {
         }
     }
 
+    /// The state files of the workspaces that [have one](Self::has_local_state).
+    pub(crate) fn existing_local_states(&self) -> Vec<PathBuf> {
+        self.local_workspaces()
+            .iter()
+            .filter(|name| self.has_local_state(name))
+            .filter_map(|name| self.state_path(name))
+            .collect()
+    }
+
     /// The local states that cannot be read, and their directory if it cannot be listed.
     pub(crate) fn unreadable_states(&self) -> Vec<Unreadable> {
         self.local_workspaces()
