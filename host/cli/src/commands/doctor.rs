@@ -202,7 +202,7 @@ fn check_config(global: &Global, report: &mut Report) {
     if !has_key_problem {
         check_methods(global, &config, report);
     } else if config.targets().next().is_some() {
-        let message = message!("not checked, because of a key provider's or variable's problem");
+        let message = message!("not checked, because a key provider or variable has a problem");
         report.note("methods", &message);
     }
 

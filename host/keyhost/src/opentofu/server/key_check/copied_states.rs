@@ -49,9 +49,9 @@ pub(crate) fn check_copied_state(
     let message = message!(
         "`tofu init` would change who can read a state that it copies",
         causes = changes,
-        cause = format!("var.{name} selects the key, and all workspaces would get its one value"),
+        cause = format!("var.{name} selects the key, and all workspaces would get the same key"),
         help = "if the change is meant for all workspaces, undo it until the states have moved",
-        help = "if they have different values, save each with `tofu state pull`, move any local state files away, initialize the new backend without migrating, and restore each with `tofu state push` and its own value"
+        help = "if the workspaces have different keys, save each state with `tofu state pull`, move any local state files away, initialize the new backend without migrating, and restore each state with `tofu state push` and its own variables"
     );
     Err(UnitError::DifferentInputs(message).into())
 }
