@@ -458,8 +458,8 @@ pub(super) fn check_fallback_member(providers: &KeyProviders<'_>, address: &Addr
     let message = message!(
         "the passphrase or key of {address} differs from the one in {}",
         team.block.name(),
-        cause = "whoever knows the key file's passphrase could decrypt the state after it moves to the team key",
-        help = "correct the passphrase; if it differs by environment, give each environment its own key file, or run `keyhost team remove {address}`"
+        cause = "whoever has the passphrase or key that was added to the team could decrypt the state after it moves to the team key",
+        help = "correct the passphrase or key; if it differs by environment, give each environment its own key file, or run `keyhost team remove {address}`"
     );
     Err(refused(for_key(message, team.block.key_option())))
 }
