@@ -10,17 +10,17 @@
 //! without examples, declarations or generated blocks.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use keyhost_policy::limits::{Limit, Limits};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use crate::case::example::Example;
 use crate::case::{CaseFile, Cases, Declaration, Declared, EphemeralCase, HelperCase, ProvideCase};
 use crate::generator::{Probe, TrialBlock};
 use crate::hosted::HostedComponent;
-use crate::mutex::lock;
 use crate::recorded::Recorded;
 use crate::service::Service;
 use crate::skip::Skip;
@@ -147,14 +147,14 @@ impl<'a> Context<'a> {
     /// is dropped.
     pub(crate) fn note_about(&self, declaration: Option<Declaration>, text: &str) {
         let text = shown(text);
-        let mut notes = lock(&self.notes);
+        let mut notes = self.notes.lock();
         if notes.iter().all(|(other, _)| *other != text) {
             notes.push((text, declaration));
         }
     }
 
     pub(crate) fn take_notes(&self) -> Vec<(String, Option<Declaration>)> {
-        std::mem::take(&mut lock(&self.notes))
+        std::mem::take(&mut self.notes.lock())
     }
 
     pub(crate) fn declared(&self) -> Option<&'a Declared> {

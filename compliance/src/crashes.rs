@@ -1,11 +1,8 @@
 //! Keeps the traps and exceeded limits of a component, to show where a failed check crashed.
 
-use std::sync::{Mutex, MutexGuard};
-
 use keyhost_policy::log::Crash;
 use keyhost_sandbox::fault::Fault;
-
-use crate::mutex::lock;
+use parking_lot::{Mutex, MutexGuard};
 
 /// The maximum number of different traps that are kept.
 const MAXIMUM_TRAPS: usize = 64;
@@ -67,7 +64,7 @@ impl Crashes {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        lock(&self.0)
+        self.0.lock()
     }
 }
 

@@ -6,15 +6,14 @@
 //! any encryption.
 
 use std::collections::BTreeSet;
-use std::sync::Mutex;
 
+use parking_lot::Mutex;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, de};
 use serde_json::{Map, Value};
 
 use crate::compare::{self, Difference};
 use crate::mutate::leaves;
-use crate::mutex::lock;
 
 /// The placeholder for the encoded data key in an exchange.
 const KEY: &str = "$KEY";
@@ -207,7 +206,7 @@ impl Replay {
             ));
         };
 
-        let mut key = lock(&self.key);
+        let mut key = self.key.lock();
         // Only a wrap request has the key. An unwrap request gets the remembered one.
         if let Some(sent) = find_key(&exchange.request, &request) {
             sent.clone_into(&mut key);
@@ -221,6 +220,6 @@ impl Replay {
     /// The plaintext data key of the last wrap request, encoded as in that request. Before any wrap
     /// request, it is `EXAMPLE_KEY`.
     pub(crate) fn key(&self) -> String {
-        lock(&self.key).clone()
+        self.key.lock().clone()
     }
 }

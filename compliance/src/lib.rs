@@ -30,7 +30,6 @@ mod hosted;
 mod interruption;
 mod leak;
 mod mutate;
-mod mutex;
 mod recorded;
 mod service;
 mod simulation;

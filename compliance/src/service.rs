@@ -13,16 +13,16 @@
 //! 5. `lost_response` may replace the response with a failure.
 
 use std::cell::RefCell;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
 
 use keyhost_sandbox::observer::{Observer, Outage};
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value;
 
 use crate::case::example::Example;
 use crate::case::http::Sent;
 use crate::mock::{self, Mock};
-use crate::mutex::lock;
 use crate::simulation::{self, Script};
 use crate::untrusted::truncate;
 
@@ -223,7 +223,7 @@ impl Service {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        lock(&self.state)
+        self.state.lock()
     }
 }
 

@@ -17,7 +17,6 @@ mod global;
 mod invocation;
 mod key_versions;
 mod modules;
-mod mutex;
 mod operands;
 mod progress;
 mod project;

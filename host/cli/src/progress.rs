@@ -2,13 +2,12 @@
 
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard};
 
 use indicatif::{ProgressBar, ProgressStyle};
 use keyhost_secrets::{terminal, threads};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::files;
-use crate::mutex::lock;
 
 /// The bar that is currently shown. It is hidden while a prompt or message uses the terminal.
 static VISIBLE: Mutex<Option<ProgressBar>> = Mutex::new(None);
@@ -78,5 +77,5 @@ fn suspend(action: &mut dyn FnMut()) {
 }
 
 fn visible() -> MutexGuard<'static, Option<ProgressBar>> {
-    lock(&VISIBLE)
+    VISIBLE.lock()
 }

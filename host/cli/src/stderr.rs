@@ -5,18 +5,17 @@ mod relay;
 use std::collections::BTreeSet;
 use std::io::{IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard};
 
 use keyhost::log_file;
 use keyhost_policy::log::{Crash, Level, LogSink};
 use keyhost_secrets::message::{Message, help_line, message};
 use keyhost_secrets::{shown_text, terminal};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::advice::{self, Advice};
 use crate::cli::LogLevel;
 use crate::color::Color;
 use crate::error::with_help;
-use crate::mutex::lock;
 
 static COPIES_WARNINGS: AtomicBool = AtomicBool::new(false);
 static COPIES_ERRORS: AtomicBool = AtomicBool::new(false);
@@ -54,7 +53,7 @@ fn print_or_hold(warning: String) {
 }
 
 fn held_warnings() -> MutexGuard<'static, Option<Vec<String>>> {
-    lock(&HELD_WARNINGS)
+    HELD_WARNINGS.lock()
 }
 
 /// Makes later warnings reach the user, for a command whose parent process hides standard error.
@@ -106,7 +105,7 @@ pub(crate) fn warning(message: &Message) {
 pub(crate) fn warning_once(message: &str) {
     static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 
-    let is_new = lock(&PRINTED).insert(message.to_owned());
+    let is_new = PRINTED.lock().insert(message.to_owned());
     if is_new {
         warning(&Message::parse(message));
     }
@@ -220,7 +219,7 @@ impl LogSink for StderrLog {
         append_to_log(&text);
 
         if log_level == LogLevel::Error {
-            let mut last = lock(&self.error);
+            let mut last = self.error.lock();
             if *last == text {
                 return;
             }

@@ -13,7 +13,6 @@ mod config;
 mod edit;
 mod language;
 mod load;
-mod mutex;
 mod parse;
 mod tofu_module;
 

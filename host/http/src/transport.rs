@@ -6,7 +6,6 @@ use std::io::{self, Read};
 use std::iter::successors;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use std::{fmt, mem};
 
@@ -16,6 +15,7 @@ use keyhost_secrets::message::Message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text::{self, Redactions};
 use keyhost_secrets::threads;
+use parking_lot::Mutex;
 use reqwest::blocking;
 use rustls::{AlertDescription, CertificateError};
 use url::Url;
@@ -157,7 +157,7 @@ impl Transport {
     }
 
     fn pool(&self, route: &Route) -> reqwest::Result<blocking::Client> {
-        let mut pools = self.pools.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut pools = self.pools.lock();
         if let Some(pool) = pools.get(route) {
             return Ok(pool.clone());
         }

@@ -265,7 +265,6 @@ mod built_in;
 mod git;
 mod keys;
 mod kms;
-mod mutex;
 mod opentofu;
 mod paths;
 

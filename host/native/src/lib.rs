@@ -13,7 +13,6 @@
 pub mod cloud;
 mod files;
 #[cfg(any(feature = "age", feature = "http"))]
-mod mutex;
 mod prompter;
 mod provider;
 mod recipient;

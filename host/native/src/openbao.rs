@@ -6,7 +6,6 @@ mod login;
 mod server;
 
 use std::collections::HashSet;
-use std::sync::{Mutex, MutexGuard};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -14,11 +13,11 @@ use keyhost_http::{Response, StatusCode};
 use keyhost_policy::descriptor::{Attribute, AttributeType};
 use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
-use crate::mutex::lock;
 use crate::provider::{self, Error, KeyProvider, Native, NewKey, Result, Settings};
 use crate::remote::{self, data_key};
 use server::Server;
@@ -180,7 +179,7 @@ impl OpenBao {
     }
 
     fn bound(&self) -> MutexGuard<'_, HashSet<String>> {
-        lock(&self.bound)
+        self.bound.lock()
     }
 }
 

@@ -12,7 +12,6 @@ pub mod engine;
 pub mod fault;
 mod host_api;
 mod meter;
-mod mutex;
 mod network;
 pub mod observer;
 pub mod plugins;

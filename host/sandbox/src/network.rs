@@ -275,10 +275,10 @@ async fn collect(
 mod tests {
     use std::io::{Read, Write};
     use std::net::TcpListener;
-    use std::sync::Mutex;
     use std::thread;
 
     use keyhost_policy::log::{Level, LogSink, NoLog};
+    use parking_lot::Mutex;
     use wasmtime_wasi::runtime::in_tokio;
     use wasmtime_wasi_http::FieldMap;
 
@@ -292,16 +292,13 @@ mod tests {
 
     impl RecordedLog {
         fn messages(&self) -> Vec<String> {
-            self.0.lock().expect("not poisoned").clone()
+            self.0.lock().clone()
         }
     }
 
     impl LogSink for RecordedLog {
         fn record(&self, _: &str, _: Level, message: &str) {
-            self.0
-                .lock()
-                .expect("not poisoned")
-                .push(message.to_owned());
+            self.0.lock().push(message.to_owned());
         }
     }
 

@@ -25,6 +25,5 @@ pub mod threads;
 
 mod compat;
 mod memory;
-mod mutex;
 
 pub use compat::watched;

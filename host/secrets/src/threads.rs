@@ -4,11 +4,11 @@
 //! pool could deadlock.
 
 use std::panic::resume_unwind;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 use std::thread::{Builder, Scope, available_parallelism, scope};
 
-use crate::mutex::lock;
+use parking_lot::Mutex;
 
 /// Starts `work` on a new thread, and returns a closure that waits for its result. If no thread
 /// could be started, the closure runs `work` itself.
@@ -19,7 +19,7 @@ pub fn begin<'scope, T: Send + 'scope>(
     let pending = Arc::new(Mutex::new(Some(work)));
     let shared = Arc::clone(&pending);
     let run_once = move || {
-        let work = lock(&shared).take();
+        let work = shared.lock().take();
         work.map(|work| work())
     };
 

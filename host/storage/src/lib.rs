@@ -6,7 +6,6 @@
 mod embedded;
 mod error;
 mod memory;
-mod mutex;
 mod nowhere;
 #[cfg(feature = "redis")]
 mod redis;

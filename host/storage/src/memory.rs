@@ -1,10 +1,10 @@
 //! An in-memory store, for tests and for checks that must not touch the real store.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::error::StorageError;
-use crate::mutex::lock;
 use crate::storage::Storage;
 
 /// A store whose contents are lost when it is dropped.
@@ -15,7 +15,7 @@ type Buckets = BTreeMap<(String, String), Vec<u8>>;
 
 impl MemoryStorage {
     fn buckets(&self) -> MutexGuard<'_, Buckets> {
-        lock(&self.0)
+        self.0.lock()
     }
 }
 

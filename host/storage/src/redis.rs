@@ -6,11 +6,11 @@ mod tests;
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::Mutex;
 use std::time::Duration;
 use std::{fmt, mem};
 
 use keyhost_secrets::{file, shown_text};
+use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode, utf8_percent_encode};
 use redis::{
     Client, ClientTlsConfig, Cmd, Connection, ConnectionAddr, ConnectionInfo, ConnectionLike,
@@ -20,7 +20,6 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use crate::error::{MAXIMUM_VALUE_LENGTH, StorageError, check_length};
-use crate::mutex::lock;
 use crate::storage::Storage;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -144,13 +143,13 @@ impl RedisStorage {
 
         // Reuse the connection only after a success. After an error, a late response could be
         // mistaken for the next command's.
-        *lock(&self.idle) = Some(connection);
+        *self.idle.lock() = Some(connection);
         Ok(response)
     }
 
     /// Returns the idle connection if it is still alive, or opens a new one.
     fn connection(&self) -> Result<Connection, StorageError> {
-        let idle = lock(&self.idle).take();
+        let idle = self.idle.lock().take();
 
         // Check the connection first instead of retrying, because a write must not be sent twice.
         if let Some(mut connection) = idle

@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io::Write;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use keyhost::Error;
@@ -22,6 +22,7 @@ use keyhost_sandbox::component::cache::Cache;
 use keyhost_sandbox::plugins::ephemeral_resource::Lease as HostLease;
 use keyhost_secrets::message::Explain;
 use keyhost_terraform_plugin::{Diagnostic, EphemeralResources, Lease, Opened, ResourceType};
+use parking_lot::Mutex;
 use serde_json::{Map, Value};
 
 use crate::reference::reference;
@@ -60,14 +61,14 @@ impl LogSink for PluginLog {
 impl PluginLog {
     fn push(&self, text: String) {
         log_line(&text);
-        let mut messages = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut messages = self.0.lock();
         if messages.len() < MAXIMUM_MESSAGES {
             messages.push(text);
         }
     }
 
     fn take(&self) -> Vec<String> {
-        std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut *self.0.lock())
     }
 }
 

@@ -1,12 +1,10 @@
 //! Records what a component does through host functions, and chooses its random bytes.
 
-use std::sync::{Mutex, MutexGuard};
-
 use keyhost_sandbox::observer::Observer;
 use keyhost_secrets::sha256::Digest;
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::generator::request::ObservedRequest;
-use crate::mutex::lock;
 
 /// Where unusual bytes go in a salt.
 #[derive(Clone, Copy)]
@@ -89,7 +87,7 @@ impl Recorder {
     }
 
     fn record(&self) -> MutexGuard<'_, Record> {
-        lock(&self.record)
+        self.record.lock()
     }
 
     /// Records log or error messages.

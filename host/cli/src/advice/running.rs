@@ -10,20 +10,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::path::{Path, PathBuf};
-use std::sync::{LazyLock, Mutex, MutexGuard};
+use std::sync::LazyLock;
 
 use keyhost::team::Selector;
 use keyhost::tofu::{Invocation, program};
 use keyhost_config::Config;
 use keyhost_config::inputs::OWN_PREFIX;
 use keyhost_config::paths::canonical;
+use parking_lot::Mutex;
 
 use super::Advice;
 use super::options::{WORKSPACE, variable_of};
 use crate::cli::team::TeamCommand;
 use crate::cli::values::{method_name, variable};
 use crate::cli::{Cli, Command, Exec, Global, Modules};
-use crate::mutex;
 use crate::operands::in_shell;
 
 /// The environment variable in which `exec` passes on its [`Advice`], as JSON.
@@ -33,7 +33,7 @@ static CURRENT: LazyLock<Mutex<Advice>> =
     LazyLock::new(|| Mutex::new(inherited().unwrap_or_default()));
 
 pub(crate) fn current() -> Advice {
-    lock().clone()
+    CURRENT.lock().clone()
 }
 
 pub(crate) fn start(Cli { global, command }: &Cli) {
@@ -80,13 +80,13 @@ pub(crate) fn start(Cli { global, command }: &Cli) {
         _ => {}
     }
 
-    *lock() = advice;
+    *CURRENT.lock() = advice;
 }
 
 /// Records what a loaded configuration says about the running command's variables. `options` are
 /// the arguments of `--var`.
 pub(crate) fn add_config(config: &Config, options: &[String]) {
-    let mut advice = lock();
+    let mut advice = CURRENT.lock();
     advice.add_public_options(config, options);
     advice.add_exported_variables(config);
     advice.add_declarations(config);
@@ -98,14 +98,14 @@ pub(crate) fn add_config(config: &Config, options: &[String]) {
 /// For example, `TF_VAR_env=dev` is exported, but every state's declared `var_files` set `env`.
 /// Repeating it would pass it to the `tofu` of other environments, which `strict` refuses.
 pub(crate) fn drop_unused_exports(used: &BTreeSet<String>) {
-    let assignments = &mut lock().environment;
+    let assignments = &mut CURRENT.lock().environment;
     assignments.retain_exported(|name| used.contains(name));
 }
 
 /// Aims suggested `team` commands at the key file that the running command uses.
 pub(crate) fn select_team_key(key: &Selector) {
     let advice = current().with_team_key_file(Some(key));
-    *lock() = advice;
+    *CURRENT.lock() = advice;
 }
 
 /// Lets the keyhost processes below a command repeat this one's options.
@@ -276,10 +276,6 @@ impl Advice {
             options.leases = Some(lease_arguments(exec));
         }
     }
-}
-
-fn lock() -> MutexGuard<'static, Advice> {
-    mutex::lock(&CURRENT)
 }
 
 fn inherited() -> Option<Advice> {

@@ -9,10 +9,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::sync::Mutex;
 
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
+use parking_lot::Mutex;
 
 use super::convert::command;
 use super::functions::files;
@@ -25,7 +25,6 @@ use crate::load::inputs::OWN_PREFIX;
 use crate::load::secret_source::{KeySecret, SecretSource};
 use crate::load::source_map::Sources;
 use crate::load::workspace;
-use crate::mutex::lock;
 use crate::parse::document::{Attribute, Expression};
 use crate::parse::reference;
 use crate::source::{ConfigError, Span};
@@ -95,7 +94,7 @@ impl Scope {
 
     /// A copy in which the variable `name` has another value. Other secrets are not read again.
     fn with_value(&self, name: &str, value: Value) -> Self {
-        let mut variables = lock(&self.variables).clone();
+        let mut variables = self.variables.lock().clone();
         variables.insert(name.to_owned(), value);
 
         Self {
@@ -200,7 +199,7 @@ impl<'a> Evaluator<'a> {
 
     /// Evaluates an expression. First evaluates and caches the local values that it depends on.
     pub(crate) fn value(self, value: &Expression) -> Result<Value, ConfigError> {
-        let mut locals = lock(&self.scope.locals);
+        let mut locals = self.scope.locals.lock();
 
         // No local value has an empty name, so that name denotes the expression itself.
         let named = |name: &str| self.scope.symbols.locals.get(name).unwrap_or(value);
@@ -281,7 +280,7 @@ impl<'a> Evaluator<'a> {
         self,
         is_used: impl Fn(&str) -> bool,
     ) -> Result<BTreeMap<String, Value>, ConfigError> {
-        let mut values = lock(&self.scope.variables);
+        let mut values = self.scope.variables.lock();
 
         for (name, variable) in &self.scope.symbols.variables {
             if let Some((source, span)) = &variable.source
@@ -418,7 +417,7 @@ impl<'a> Evaluator<'a> {
         // add what they read to the watched files.
         let _file_access = files::Access::enter(directory, &self.sources.data_files);
 
-        let mut costs = lock(&self.scope.costs);
+        let mut costs = self.scope.costs.lock();
         let Costs { total, by_span } = &mut *costs;
         let cost = by_span
             .entry((value.span.start, value.span.end))

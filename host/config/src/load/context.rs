@@ -4,17 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use keyhost_secrets::message::{Explain, Message};
 use keyhost_secrets::shown_text;
+use parking_lot::Mutex;
 use zeroize::Zeroizing;
 
 use super::inputs::Rank;
 use super::read::read;
 use super::secret_source::SecretSource;
-use crate::mutex::lock;
 use crate::parse::layout::VARIABLES_FILE;
 use crate::parse::syntax::Syntax;
 use crate::source::{ConfigError, Source};
@@ -143,8 +143,8 @@ impl Context {
     /// The first file that [has changed](Context::has_changed).
     #[doc(hidden)]
     pub fn changed_file(&self) -> Option<PathBuf> {
-        let watched = lock(&self.watched).clone();
-        let texts = lock(&self.shared.texts);
+        let watched = self.watched.lock().clone();
+        let texts = self.shared.texts.lock();
 
         watched.into_iter().find(|path| {
             let current = if path.is_file() {
@@ -158,7 +158,7 @@ impl Context {
 
     pub(crate) fn read(&self, path: &Path) -> Result<Source, ConfigError> {
         let name = shown_text::path(path);
-        let mut texts = lock(&self.shared.texts);
+        let mut texts = self.shared.texts.lock();
 
         let source = match texts.get(path) {
             Some(text) => Source::new(name, text.as_str().to_owned()),
@@ -179,14 +179,14 @@ impl Context {
         };
 
         if path.is_file() {
-            lock(&self.watched).insert(path.to_owned());
+            self.watched.lock().insert(path.to_owned());
         }
         Ok(source)
     }
 
     /// Runs a variable's command, unless its output is cached. Failures are not cached.
     pub(crate) fn command_output(&self, command: &SecretSource) -> Result<String, Message> {
-        let mut outputs = lock(&self.shared.command_outputs);
+        let mut outputs = self.shared.command_outputs.lock();
         if let Some(output) = outputs.get(command) {
             return Ok(output.as_str().to_owned());
         }

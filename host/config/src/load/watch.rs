@@ -2,12 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 
 use keyhost_secrets::file;
 use keyhost_secrets::sha256::Digest;
-
-use crate::mutex::lock;
+use parking_lot::Mutex;
 
 /// The largest file that is hashed, in bytes. It exceeds the size limit of any file of secrets or
 /// recipients.
@@ -23,14 +21,14 @@ impl WatchList {
     /// Records the file's current digest, unless it is already watched. Call this before reading
     /// the file, so that no change is missed.
     pub(crate) fn add(&self, path: &Path) {
-        let mut files = lock(&self.0);
+        let mut files = self.0.lock();
         files
             .entry(path.to_owned())
             .or_insert_with(|| version(path));
     }
 
     pub(crate) fn has_changed(&self) -> bool {
-        let files = lock(&self.0);
+        let files = self.0.lock();
         files.iter().any(|(path, known)| version(path) != *known)
     }
 }

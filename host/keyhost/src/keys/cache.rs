@@ -1,9 +1,9 @@
 //! A bounded single-flight cache: concurrent requests for one value compute it once.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use crate::mutex::lock;
+use parking_lot::Mutex;
 
 /// The maximum number of entries. Cache keys come from untrusted metadata, so an attacker could
 /// otherwise grow the cache without limit.
@@ -31,7 +31,7 @@ impl<K: Clone + PartialEq, V: Clone> Cache<K, V> {
         compute: impl FnOnce() -> Result<V, E>,
     ) -> Result<V, E> {
         let slot = self.slot(key);
-        let mut value = lock(&slot);
+        let mut value = slot.lock();
         match &*value {
             Some(value) => Ok(value.clone()),
             None => Ok(value.insert(compute()?).clone()),
@@ -39,11 +39,11 @@ impl<K: Clone + PartialEq, V: Clone> Cache<K, V> {
     }
 
     pub(crate) fn remove(&self, key: &K) {
-        lock(&self.0).retain(|(other, _)| other != key);
+        self.0.lock().retain(|(other, _)| other != key);
     }
 
     fn slot(&self, key: &K) -> Slot<V> {
-        let mut entries = lock(&self.0);
+        let mut entries = self.0.lock();
         let (key, slot) = entries
             .iter()
             .rposition(|(other, _)| other == key)

@@ -1,15 +1,14 @@
 //! Callbacks through which the library interacts with the user.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use keyhost_config::source::ConfigError;
 use keyhost_config::{KeySecret, OtherValue};
 use keyhost_native::{Prompter, Reply};
 use keyhost_secrets::message::Message;
 use keyhost_secrets::secret::Secret;
-
-use crate::mutex::lock;
+use parking_lot::Mutex;
 
 /// The user interface of a program that embeds keyhost.
 ///
@@ -128,7 +127,8 @@ impl User {
         secret: &KeySecret,
         confirm: impl FnOnce() -> SecondRead,
     ) -> SecondRead {
-        lock(&self.confirmations)
+        self.confirmations
+            .lock()
             .entry(secret.variable.clone())
             .or_insert_with(confirm)
             .clone()
@@ -143,6 +143,6 @@ impl User {
 
     /// Records a warning, and returns whether it has yet to be shown.
     pub(crate) fn is_new_warning(&self, id: String) -> bool {
-        lock(&self.warned).insert(id)
+        self.warned.lock().insert(id)
     }
 }

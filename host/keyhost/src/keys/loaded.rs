@@ -5,7 +5,7 @@
 //! review a component, such as `inspect`, load it themselves.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 
 use keyhost_config::Config;
 use keyhost_config::components::ComponentConfig;
@@ -19,9 +19,9 @@ use keyhost_sandbox::component::{Refused, Request};
 use keyhost_sandbox::engine::Engine;
 use keyhost_sandbox::plugins::component::Component;
 use keyhost_secrets::message::message;
+use parking_lot::Mutex;
 
 use crate::error::{Blame, Error, Result};
-use crate::mutex::lock;
 
 /// The components of one configuration. Threads can share it.
 pub(crate) struct Components<'a> {
@@ -65,7 +65,7 @@ impl<'a> Components<'a> {
         kind: PluginKind,
     ) -> Result<Arc<Loaded>> {
         // The lock is held during loading, so that two threads never compile the same component.
-        let mut all = lock(&self.loaded);
+        let mut all = self.loaded.lock();
         if let Some(loaded) = all.get(&configured.name)
             && loaded.component.kind() == kind
         {

@@ -34,7 +34,7 @@ mod provider;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
@@ -43,6 +43,7 @@ use keyhost_policy::descriptor::{Attribute, AttributeType};
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
+use parking_lot::Mutex;
 use serde_json::Value;
 
 use super::cache::Cache;
@@ -50,7 +51,6 @@ use super::key_provider::KeyProviders;
 use super::key_provider::registry::ProviderType;
 use super::key_provider::resolve::ProviderBlocks;
 use crate::error::{Error, Result};
-use crate::mutex::lock;
 use error::{TeamError, for_key, refused};
 use file::KeyFile;
 use keys::PrivateKeys;
@@ -105,7 +105,7 @@ pub(crate) struct Teams {
 impl Teams {
     /// Forgets the failed unlocks, so that the next request tries again and may prompt.
     pub(crate) fn forget_failures(&self) {
-        lock(&self.attempts).failed.clear();
+        self.attempts.lock().failed.clear();
     }
 }
 
@@ -152,7 +152,7 @@ impl Team {
 
     /// The secrets of all generations. The first call unlocks the file.
     fn secrets(&self, providers: &KeyProviders<'_>) -> Result<Arc<Secrets>> {
-        let mut cached = lock(&self.secrets);
+        let mut cached = self.secrets.lock();
         if let Some(secrets) = &*cached {
             return Ok(Arc::clone(secrets));
         }
@@ -287,7 +287,7 @@ impl TeamBlock {
         max_effort: Effort,
     ) -> Result<Secrets> {
         let id = file.contents.current().reference.id;
-        let mut unlocked = lock(&providers.teams.unlocked.secrets);
+        let mut unlocked = providers.teams.unlocked.secrets.lock();
         if let Some(secret) = unlocked.get(&id) {
             return file.open(secret);
         }
@@ -308,7 +308,7 @@ impl TeamBlock {
         let id = file.contents.current().reference.id;
         let attempts = &providers.teams.attempts;
         let failure_key = (id, self.address.clone());
-        if let Some(error) = lock(attempts).failed.get(&failure_key) {
+        if let Some(error) = attempts.lock().failed.get(&failure_key) {
             return Err(error.clone().into());
         }
 
@@ -318,12 +318,12 @@ impl TeamBlock {
             .inspect_err(|error| {
                 // A lower effort has skipped members, so a later attempt may still succeed.
                 if max_effort == Effort::Any {
-                    lock(attempts).failed.insert(failure_key, error.clone());
+                    attempts.lock().failed.insert(failure_key, error.clone());
                 }
             })?;
 
         let secrets = file.open(&secret)?;
-        lock(attempts).succeeded.insert(id);
+        attempts.lock().succeeded.insert(id);
         Ok((secret, secrets))
     }
 
@@ -342,8 +342,8 @@ impl TeamBlock {
         let id = file.contents.current().reference.id;
 
         // Hold the lock as `unlock` does, so that concurrent requests cause one prompt.
-        let _one_prompt = lock(&providers.teams.unlocked.secrets);
-        let has_succeeded = lock(&providers.teams.attempts).succeeded.contains(&id);
+        let _one_prompt = providers.teams.unlocked.secrets.lock();
+        let has_succeeded = providers.teams.attempts.lock().succeeded.contains(&id);
         if !has_succeeded && file.contents.providers().any(is_declared) {
             self.attempt(providers, file, Effort::Any)?;
         }

@@ -7,7 +7,7 @@ pub(super) mod signer;
 
 use std::collections::BTreeMap;
 use std::path::{self, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::SystemTime;
 
 use keyhost_config::components::run_token_command;
@@ -18,10 +18,10 @@ use keyhost_secrets::crypto::encoding::{Encoding, encode};
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
+use parking_lot::Mutex;
 
 use super::attributes::{is_set, string};
 use super::error::Error;
-use crate::mutex::lock;
 use login::Login;
 use scheme::Scheme;
 use signer::Signer;
@@ -121,7 +121,7 @@ impl Credentials {
             Self::Renewable(source, cached) => (source, cached),
         };
 
-        let mut cached = lock(cached);
+        let mut cached = cached.lock();
         let is_stale = |token: &Token| {
             Some(&token.value) == rejected
                 || token.renew_at.is_some_and(|time| time <= SystemTime::now())
@@ -187,7 +187,8 @@ fn login_cache(settings: &Settings) -> TokenCache {
     .map(|path| path.map(|path| path::absolute(settings.path(path)).ok()));
     let identity = Secret::from(format!("{login} {files:?}"));
 
-    lock(&CACHES)
+    CACHES
+        .lock()
         .entry(Digest::of(identity.expose()).to_string())
         .or_default()
         .clone()

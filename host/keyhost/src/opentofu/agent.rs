@@ -31,7 +31,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 
 use keyhost_config::KeySecret;
 use keyhost_config::reference::Address;
@@ -40,6 +40,7 @@ use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text::sanitize;
 use keyhost_secrets::threads::side_by_side;
+use parking_lot::Mutex;
 
 use super::state_resolution::caller::Caller;
 use super::state_resolution::command_line::CommandLine;
@@ -54,7 +55,6 @@ use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::checks::confirm::given_secrets;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::output::{DecryptionKey, Output};
-use crate::mutex::lock;
 use crate::paths::{canonical, directory_of};
 use difference::Comparison;
 use invocation::Invocation;
@@ -176,7 +176,7 @@ impl Agent {
     /// The new session then replaces the old one in `sessions`. The root and any running `tofu`
     /// that writes keep their old sessions, so those are searched too.
     pub(crate) fn session(&self, loaded: &Arc<Loaded>) -> Arc<Session> {
-        let mut sessions = lock(&self.sessions);
+        let mut sessions = self.sessions.lock();
         if let Some(newest) = sessions.get(&loaded.variant)
             && Arc::ptr_eq(newest.loaded(), loaded)
         {
@@ -197,12 +197,12 @@ impl Agent {
 
     /// Removes and returns the distinct events so far, oldest first.
     pub fn take_events(&self) -> Vec<Event> {
-        std::mem::take(&mut lock(&self.journal.events))
+        std::mem::take(&mut self.journal.events.lock())
     }
 
     /// Shows a warning, unless it was shown before.
     pub fn warn_once(&self, message: &str) {
-        if lock(&self.warnings).insert(message.to_owned()) {
+        if self.warnings.lock().insert(message.to_owned()) {
             self.options.callbacks.warn(message);
         }
     }
@@ -210,7 +210,7 @@ impl Agent {
     /// Like [`Agent::warn_once`], and keeps the warning's advice as data.
     #[doc(hidden)]
     pub fn warn(&self, warning: &Message) {
-        if lock(&self.warnings).insert(warning.to_string()) {
+        if self.warnings.lock().insert(warning.to_string()) {
             self.options.callbacks.warn_message(warning);
         }
     }
@@ -235,7 +235,7 @@ impl Agent {
             self.warn(warning);
         }
 
-        let mut kept = lock(&self.key_warnings);
+        let mut kept = self.key_warnings.lock();
         if !kept.contains(warning) {
             kept.push(warning.clone());
         }
@@ -245,7 +245,7 @@ impl Agent {
     /// them. A warning that was deferred appears here for the first time.
     #[doc(hidden)]
     pub fn repeat_key_warnings(&self) {
-        let warnings = std::mem::take(&mut *lock(&self.key_warnings));
+        let warnings = std::mem::take(&mut *self.key_warnings.lock());
         for warning in warnings {
             self.options.callbacks.warn_message(&warning);
         }
@@ -269,7 +269,7 @@ impl Agent {
     /// [`Self::check_given_secrets`] then assumes that supplied secrets are meant for that unit.
     pub(crate) fn unlock_unit(&self, unit: &Unit) -> Result<()> {
         let session = self.session(&unit.loaded);
-        *lock(&self.named_config) = Some(session.identity().to_owned());
+        *self.named_config.lock() = Some(session.identity().to_owned());
 
         // Both closures fill the session's cache. An *own* provider is one that this configuration
         // names, unlike a migration's or one of a related configuration.
@@ -347,7 +347,7 @@ impl Agent {
     /// match this configuration's source or, if that cannot be read, the user must have selected
     /// this configuration. The session caches the verdict for each variable.
     pub(super) fn check_given_secrets(&self, session: &Session, address: &Address) -> Result<()> {
-        let mut verdicts = lock(&session.given_secrets);
+        let mut verdicts = session.given_secrets.lock();
         for secret in given_secrets(session.providers(), address)? {
             let verdict = verdicts
                 .entry(secret.variable.clone())
@@ -387,7 +387,7 @@ impl Agent {
     /// this configuration, in or below its directory.
     fn is_selected_by_user(&self, session: &Session) -> bool {
         let identity = session.identity();
-        if lock(&self.named_config).as_deref() == Some(identity) {
+        if self.named_config.lock().as_deref() == Some(identity) {
             return true;
         }
         identity == self.root().identity()
@@ -406,7 +406,10 @@ impl Agent {
         match self.stored_key(session, target, address, stored) {
             Ok(found) => Some(found.key),
             Err(error) => {
-                lock(&session.deferred).insert(address.clone(), (stored.clone(), error));
+                session
+                    .deferred
+                    .lock()
+                    .insert(address.clone(), (stored.clone(), error));
                 None
             }
         }
@@ -422,7 +425,7 @@ impl Agent {
         stored: &StoredMetadata,
     ) -> Result<DecryptionKey> {
         // Any request uses up the saved error, whether or not it returns that error.
-        let deferred = lock(&session.deferred).remove(address);
+        let deferred = session.deferred.lock().remove(address);
         let providers = session.providers();
         if *target == TargetName::Plan {
             providers.check_plan(address, stored)?;

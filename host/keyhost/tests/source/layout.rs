@@ -6,14 +6,12 @@ use std::path::{Path, PathBuf};
 
 #[test]
 fn each_tree_uses_only_those_before_it() {
-    check_layers("keyhost", "", &["mutex", "paths"], &[]);
+    check_layers("keyhost", "", &["paths"], &[]);
     check_layers("keyhost", "", &["git"], &["paths", "keys/team/file/HEADER"]);
 
     // `Error` wraps the errors of `keys`, so those two are one layer. The root's other names are
     // re-exports, which would hide the tree that an item comes from.
-    let shared = [
-        "mutex", "paths", "git", "keys", "Error", "Result", "built_in",
-    ];
+    let shared = ["paths", "git", "keys", "Error", "Result", "built_in"];
     check_layers(
         "keyhost",
         "",
@@ -50,7 +48,6 @@ fn each_module_of_opentofu_uses_only_those_before_it() {
 #[test]
 fn each_module_of_the_config_crate_uses_only_those_before_it() {
     let layers = [
-        "mutex",
         "source",
         "parse",
         "load",
@@ -68,7 +65,6 @@ fn each_module_of_the_config_crate_uses_only_those_before_it() {
 #[test]
 fn each_module_of_the_compliance_crate_uses_only_those_before_it() {
     let layers = [
-        "mutex",
         "untrusted",
         "finding",
         "skip",
@@ -105,7 +101,6 @@ fn each_module_of_the_compliance_crate_uses_only_those_before_it() {
 #[test]
 fn each_module_of_the_program_uses_only_those_before_it() {
     let layers = [
-        "mutex",
         "allocator",
         "background",
         "color",

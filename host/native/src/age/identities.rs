@@ -31,8 +31,8 @@ use std::io::{self, Read};
 use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::{env, fs, iter, mem};
 
 use age::DecryptError;
@@ -42,11 +42,11 @@ use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::{file, shown_text};
+use parking_lot::Mutex;
 
 use super::members::SECRET_PREFIX;
 use super::text::one_line;
 use super::wrapped_key::{WrappedKey, damaged};
-use crate::mutex::lock;
 use crate::prompter::{Prompter, default_prompter};
 use crate::provider::{Error, Result};
 use prompt::PromptCache;
@@ -148,7 +148,7 @@ impl Identities {
     /// `prompter`.
     #[doc(hidden)]
     pub fn load_with(&self, prompter: &Arc<dyn Prompter>) -> Result<()> {
-        let mut sources = lock(&self.sources);
+        let mut sources = self.sources.lock();
         let unloaded = sources.iter_mut().filter(|lazy| lazy.loaded.is_none());
         for LazySource { source, loaded } in unloaded {
             let unusable = |reason: Message| {
@@ -213,7 +213,7 @@ impl Identities {
         prompter: &Arc<dyn Prompter>,
         attempt: impl Fn(&PrivateKey) -> Attempt<T>,
     ) -> Result<T> {
-        let mut sources = lock(&self.sources);
+        let mut sources = self.sources.lock();
         let mut sops_keys = Vec::new();
         if self.is_default {
             sops_keys = sops::keys();
@@ -259,7 +259,7 @@ impl Identities {
     /// [`Self::has_unusable_key`], this rules out a file that cannot have such a key. What [`sops`]
     /// skips does not count either, because the user did not name it for keyhost.
     pub(super) fn has_unread_key(&self, tags: &[String]) -> bool {
-        let sources = lock(&self.sources);
+        let sources = self.sources.lock();
         let has_unread_source = sources.iter().any(|lazy| match &lazy.source {
             Source::File(path) if self.cannot_have_key(path, tags) => false,
             // A file is complete if none of its entries was skipped.
@@ -383,7 +383,7 @@ fn read_file(path: &Path) -> io::Result<Secret> {
         return read();
     }
 
-    let mut pipes = lock(&PIPES);
+    let mut pipes = PIPES.lock();
     let id = (metadata.dev(), metadata.ino());
     if let Some(bytes) = pipes.get(&id) {
         return Ok(bytes.clone());

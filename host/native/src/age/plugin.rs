@@ -57,11 +57,12 @@ impl<C: Callbacks> Callbacks for PluginCallbacks<C> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::{Arc, Mutex};
+    use std::sync::Arc;
 
     use age::Callbacks;
     use age::secrecy::{ExposeSecret, SecretString};
     use keyhost_secrets::secret::Secret;
+    use parking_lot::Mutex;
 
     use super::{PluginCallbacks, Prompter, Reply};
 
@@ -102,7 +103,7 @@ mod tests {
 
     impl Callbacks for Terminal {
         fn display_message(&self, message: &str) {
-            self.0.lock().expect("messages").push(message.to_owned());
+            self.0.lock().push(message.to_owned());
         }
 
         fn confirm(&self, _: &str, _: &str, _: Option<&str>) -> Option<bool> {
@@ -133,7 +134,7 @@ mod tests {
             assert_eq!(callbacks.request_public_string("Slot").as_deref(), text);
             assert_eq!(callbacks.confirm("Retry?", "yes", None), confirmation);
             callbacks.display_message("Touch the key");
-            assert_eq!(terminal.0.lock().expect("messages").len(), shown);
+            assert_eq!(terminal.0.lock().len(), shown);
         }
     }
 }

@@ -1,6 +1,5 @@
 //! AWS credentials: resolved by the AWS SDK, and then exchanged for the block's roles.
 
-use std::sync::Mutex;
 use std::time::{Duration, SystemTime};
 
 use aws_config::profile::{ProfileFileCredentialsProvider, ProfileSet};
@@ -14,6 +13,7 @@ use aws_types::os_shim_internal::{Env, Fs};
 use keyhost_http::{Client, Proxies, Tls};
 use keyhost_secrets::message::{Message, message, shell_word};
 use keyhost_secrets::{shown_text, threads};
+use parking_lot::Mutex;
 use tokio::runtime::Builder;
 
 use super::attributes::Attributes;
@@ -21,7 +21,6 @@ use super::role::{Role, Roles};
 use super::shared_files::expand;
 use super::{service, transport};
 use crate::files::read_credential;
-use crate::mutex::lock;
 use crate::provider::{Error, Result, Settings};
 use crate::remote::{exposed, variable};
 
@@ -110,7 +109,7 @@ impl Account {
 
     /// Returns the cached credentials, or fetches new ones if they are stale.
     pub(super) fn credentials(&self) -> Result<Credentials> {
-        let mut cached = lock(&self.cached);
+        let mut cached = self.cached.lock();
         let now = SystemTime::now();
         if let Some((refresh_at, credentials)) = &*cached
             && now < *refresh_at

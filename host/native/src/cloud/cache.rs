@@ -1,11 +1,10 @@
 //! A single-flight cache for one expiring token.
 
-use std::sync::Mutex;
 use std::time::{Duration, SystemTime};
 
 use keyhost_secrets::secret::Secret;
+use parking_lot::Mutex;
 
-use crate::mutex::lock;
 use crate::provider::Result;
 
 /// How long before its expiry a token is replaced. The token must outlive the request that uses it,
@@ -22,7 +21,7 @@ impl TokenCache {
         &self,
         fetch: impl FnOnce() -> Result<(Secret, SystemTime)>,
     ) -> Result<Secret> {
-        let mut cached = lock(&self.0);
+        let mut cached = self.0.lock();
         if let Some((token, expiry)) = &*cached
             && SystemTime::now() + MARGIN < *expiry
         {

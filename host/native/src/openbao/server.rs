@@ -1,7 +1,6 @@
 //! Authenticated requests to the server.
 
 use std::fmt;
-use std::sync::Mutex;
 use std::time::Duration;
 
 use keyhost_http::{
@@ -10,6 +9,7 @@ use keyhost_http::{
 use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -17,7 +17,6 @@ use serde_json::Value;
 use super::environment::{self, full_name, variable};
 use super::login::{Login, Role};
 use crate::files::read_credential;
-use crate::mutex::lock;
 use crate::provider::{Error, RESTART_AFTER_LOGIN, Result, Settings, TRY_LATER};
 use crate::remote;
 
@@ -169,7 +168,7 @@ impl Server {
 
     /// Returns the current token, after logging in if there is none or it was `denied`.
     fn role_token(&self, role: &Role, denied: Option<&Secret>) -> Result<Secret> {
-        let mut issued = lock(&self.issued);
+        let mut issued = self.issued.lock();
         if let Some(token) = issued.last()
             && Some(token) != denied
         {
@@ -213,7 +212,7 @@ impl Server {
 
     /// Starts with the current token, because the earlier ones were denied and may have expired.
     fn revoke_issued_tokens(&self) -> Result<()> {
-        let issued = lock(&self.issued);
+        let issued = self.issued.lock();
         for token in issued.iter().rev() {
             let request = self
                 .request("auth/token/revoke-self")?

@@ -1,13 +1,12 @@
 //! Advances the engines' epochs while guests run.
 
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use wasmtime::Engine;
-
-use crate::mutex::lock;
 
 /// How often the epoch advances, which is the resolution of deadlines.
 pub(crate) const TICK: Duration = Duration::from_millis(5);
@@ -63,7 +62,7 @@ impl Clock {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        lock(&self.state)
+        self.state.lock()
     }
 }
 

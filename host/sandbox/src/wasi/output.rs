@@ -1,16 +1,15 @@
 //! A bounded buffer for a guest's standard output and standard error, kept until its call ends.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use keyhost_policy::limits::LimitExceeded;
 use keyhost_policy::log::Level;
+use parking_lot::Mutex;
 use tokio::io::{AsyncWrite, empty};
 use wasmtime_wasi::async_trait;
 use wasmtime_wasi::cli::{IsTerminal, StdoutStream};
 use wasmtime_wasi::p2::{OutputStream, Pollable, StreamError, StreamResult};
-
-use crate::mutex::lock;
 
 /// The maximum size of one write, in bytes.
 const MAXIMUM_WRITE: usize = 4096;
@@ -52,7 +51,7 @@ impl Output {
     }
 
     fn add(&self, level: Level, bytes: &[u8]) -> Result<(), LimitExceeded> {
-        let mut buffer = lock(&self.buffer);
+        let mut buffer = self.buffer.lock();
 
         let last = buffer.segments.last().map(|(last, _)| *last);
         let overhead = if last == Some(level) {
@@ -75,7 +74,7 @@ impl Output {
 
     /// The non-blank lines.
     pub(super) fn lines(&self) -> Vec<(Level, String)> {
-        let buffer = lock(&self.buffer);
+        let buffer = self.buffer.lock();
 
         let mut lines = Vec::new();
         for (level, segment) in &buffer.segments {

@@ -5,13 +5,12 @@ use std::collections::BTreeMap;
 use std::fs::{self, Metadata};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 use std::time::SystemTime;
 
+use parking_lot::Mutex;
 use zeroize::Zeroizing;
 
 use crate::file;
-use crate::mutex::lock;
 
 /// Each file's modification time and length from before it was first read.
 static READ: Mutex<BTreeMap<PathBuf, Option<Version>>> = Mutex::new(BTreeMap::new());
@@ -32,14 +31,14 @@ pub fn read(path: &Path, maximum: usize) -> io::Result<Zeroizing<Vec<u8>>> {
 #[deprecated(note = "use `Config::watch` and `Config::is_stale`")]
 pub fn remember(path: &Path) {
     let version = version(path);
-    let mut read = lock(&READ);
+    let mut read = READ.lock();
     read.entry(path.to_owned()).or_insert(version);
 }
 
 /// Whether any recorded file has changed since it was first read.
 #[deprecated(note = "use `Config::watch` and `Config::is_stale`")]
 pub fn have_changed() -> bool {
-    let read = lock(&READ);
+    let read = READ.lock();
     read.iter().any(|(path, known)| version(path) != *known)
 }
 

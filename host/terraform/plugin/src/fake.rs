@@ -1,12 +1,11 @@
 //! Fake resources for unit tests, which record their calls and have configurable outcomes.
 
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use keyhost_test_support::eventually;
+use parking_lot::Mutex;
 use serde_json::{Map, Value, json};
 
-use crate::mutex::lock;
 use crate::{
     Attribute, AttributeType, Diagnostic, EphemeralResources, Lease, Opened, ResourceType, Role,
 };
@@ -40,19 +39,15 @@ pub(crate) struct Fake {
 
 impl Fake {
     pub(crate) fn calls(&self) -> Vec<String> {
-        self.lock().clone()
+        self.calls.lock().clone()
     }
 
     pub(crate) fn release(&self) {
         self.is_released.store(true, Ordering::SeqCst);
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, Vec<String>> {
-        lock(&self.calls)
-    }
-
     fn call(&self, call: String, outcome: Outcome) -> Result<(), Vec<Diagnostic>> {
-        self.lock().push(call);
+        self.calls.lock().push(call);
         if matches!(outcome, Outcome::Held | Outcome::HeldFailure) {
             assert!(eventually(|| self.is_released.load(Ordering::SeqCst)));
         }
@@ -89,7 +84,9 @@ impl EphemeralResources for Fake {
     }
 
     fn validate(&self, _: &str, config: &Map<String, Value>) -> Vec<Diagnostic> {
-        self.lock().push(format!("validate {}", json!(config)));
+        self.calls
+            .lock()
+            .push(format!("validate {}", json!(config)));
         Vec::new()
     }
 
@@ -123,6 +120,6 @@ impl EphemeralResources for Fake {
     }
 
     fn report_unclosed(&self, error: &Diagnostic) {
-        self.unclosed.lock().expect("lock").push(error.clone());
+        self.unclosed.lock().push(error.clone());
     }
 }

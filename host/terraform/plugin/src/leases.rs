@@ -8,10 +8,11 @@
 //! OpenTofu 1.11 and 1.12 panic, without saving the state, if a close request and the renewal before
 //! it together take 10 s. Both therefore run in their own tasks, which can outlast the response.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, SystemTime};
 
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Map, Value};
 use tokio::sync::{RwLock, mpsc};
 use tokio::task::JoinHandle;
@@ -19,7 +20,6 @@ use tokio::time::timeout;
 
 use crate::calls::blocking;
 use crate::diagnostic::{Diagnostic, Severity, ensure_error};
-use crate::mutex::lock;
 use crate::options::Options;
 use crate::resources::{self, EphemeralResources};
 
@@ -372,7 +372,7 @@ impl Leases {
     }
 
     fn lock(&self) -> MutexGuard<'_, Vec<Arc<Lease>>> {
-        lock(&self.all)
+        self.all.lock()
     }
 
     fn log_all(&self, type_name: &str, diagnostics: &[Diagnostic]) {
@@ -479,7 +479,7 @@ impl Lease {
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<LeaseState>> {
-        lock(&self.state)
+        self.state.lock()
     }
 }
 

@@ -12,7 +12,6 @@ mod diagnostic;
 #[cfg(test)]
 mod fake;
 mod leases;
-mod mutex;
 mod options;
 mod proto;
 mod resources;

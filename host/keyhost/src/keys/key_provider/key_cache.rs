@@ -4,10 +4,11 @@
 //! or a prompt. A [`Cache`] computes each value once while other threads wait, and keeps no errors.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use keyhost_config::reference::Address;
 use keyhost_secrets::sha256::Digest;
+use parking_lot::Mutex;
 
 use super::chain::Node;
 use super::checks::disclosure::Disclosed;
@@ -17,7 +18,6 @@ use super::output::Output;
 use super::provider::Response;
 use crate::error::{Error, Result};
 use crate::keys::cache::Cache;
-use crate::mutex::lock;
 
 /// The keys that were derived, unwrapped or generated so far.
 #[derive(Default)]
@@ -88,18 +88,20 @@ impl KeyCache {
     }
 
     pub(super) fn mark_generated_here(&self, address: &Address) {
-        lock(&self.generated_here).insert(address.clone());
+        self.generated_here.lock().insert(address.clone());
     }
 
     pub(super) fn was_generated_here(&self, address: &Address) -> bool {
-        lock(&self.generated_here).contains(address)
+        self.generated_here.lock().contains(address)
     }
 
     pub(super) fn mark_encrypt_only(&self, address: &Address, cause: &Error) {
-        lock(&self.encrypt_only).insert(address.clone(), cause.to_string());
+        self.encrypt_only
+            .lock()
+            .insert(address.clone(), cause.to_string());
     }
 
     pub(super) fn encrypt_only(&self, address: &Address) -> Option<String> {
-        lock(&self.encrypt_only).get(address).cloned()
+        self.encrypt_only.lock().get(address).cloned()
     }
 }

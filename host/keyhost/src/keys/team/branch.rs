@@ -36,7 +36,6 @@ use super::{FILE_NAME, Team};
 use crate::error::{Result, failure, strictly};
 use crate::git;
 use crate::keys::key_provider::KeyProviders;
-use crate::mutex::lock;
 use remote_versions::parse_concatenated;
 
 /// What a checkout lacks.
@@ -50,7 +49,10 @@ pub(crate) struct Outdated {
 /// Warns or fails if the key file behind the provider at `address` lacks a removal. The result is
 /// cached, so that Git runs once for many files.
 pub(crate) fn check_removals(providers: &KeyProviders<'_>, address: &Address) -> Result<()> {
-    let outdated = lock(&providers.teams.outdated)
+    let outdated = providers
+        .teams
+        .outdated
+        .lock()
         .entry(address.clone())
         .or_insert_with(|| Checkout::of(providers, address)?.missing_removal())
         .clone();
@@ -86,7 +88,10 @@ pub(crate) fn nearer_file(
     address: &Address,
     module: &Path,
 ) -> Option<Outdated> {
-    lock(&providers.teams.nearer)
+    providers
+        .teams
+        .nearer
+        .lock()
         .entry((address.clone(), module.to_owned()))
         .or_insert_with(|| Checkout::of(providers, address)?.missing_nearer_file(module))
         .clone()

@@ -6,9 +6,9 @@ mod parser;
 mod unlocking;
 
 use std::fs;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
-use std::sync::{Arc, Mutex};
 
 use age::secrecy::ExposeSecret;
 use keyhost_config::reference::Address;
@@ -16,11 +16,11 @@ use keyhost_config::source::Source;
 use keyhost_config::syntax::Syntax;
 use keyhost_native::{KeyProvider, NewKey, Reply};
 use keyhost_secrets::secret::Secret;
+use parking_lot::Mutex;
 use tempfile::TempDir;
 
 use crate::keys::callbacks::Callbacks;
 use crate::keys::key_provider::registry::Registry;
-use crate::mutex::lock;
 use crate::opentofu::team_commands::{NewMember, TeamKey};
 use crate::{Cache, Config, Inputs, KeyProviders, NoLog};
 
@@ -68,7 +68,7 @@ impl KeyProvider for KmsClient {
     }
 
     fn explain(&self) -> String {
-        lock(&self.0.service).clone()
+        self.0.service.lock().clone()
     }
 }
 

@@ -23,7 +23,6 @@ mod settings;
 mod shared_variable;
 
 use std::path::Path;
-use std::sync::Mutex;
 use std::thread;
 use std::time::Duration;
 
@@ -31,10 +30,10 @@ use keyhost_config::module_values::declares;
 use keyhost_config::origin::Origin;
 use keyhost_config::reference::Address;
 use keyhost_secrets::message::{Message, message};
+use parking_lot::Mutex;
 
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::selection::{self, SELECT_BY_STATE};
-use crate::mutex::lock;
 use crate::opentofu::state_resolution::command_line::CommandLine;
 use crate::opentofu::state_resolution::download::Download;
 use crate::opentofu::state_resolution::environment::Environment;
@@ -189,7 +188,7 @@ impl<'a> Comparison<'a> {
             return self.conflicting_origin(tofu, name);
         }
 
-        let _guessing = lock(&GUESSING);
+        let _guessing = GUESSING.lock();
         let origin = self.conflicting_origin(tofu, name)?;
         thread::sleep(GUESS_DELAY);
         Some(origin)

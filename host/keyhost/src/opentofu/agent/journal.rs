@@ -3,14 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 use std::time::SystemTime;
 
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::Message;
+use parking_lot::Mutex;
 
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::mutex::lock;
 use crate::opentofu::state_resolution::caller::Caller;
 
 /// The maximum number of events kept. Beyond it, the oldest event is dropped.
@@ -26,7 +25,7 @@ pub(crate) struct Journal {
 impl Journal {
     pub(crate) fn record<T>(&self, caller: &Caller, update: impl FnOnce(&mut Activity) -> T) -> T {
         let key = (caller.directory().to_owned(), caller.workspace().to_owned());
-        update(lock(&self.activity).entry(key).or_default())
+        update(self.activity.lock().entry(key).or_default())
     }
 
     pub(crate) fn record_start(&self, caller: &Caller) {
@@ -42,7 +41,7 @@ impl Journal {
             kind,
         };
 
-        let mut events = lock(&self.events);
+        let mut events = self.events.lock();
         events.retain(|other| *other != event);
         if events.len() == MAXIMUM_EVENTS {
             events.remove(0);
@@ -54,19 +53,24 @@ impl Journal {
     pub(crate) fn take_events_of(&self, directory: &Path, workspace: &str) -> Vec<Event> {
         let is_own =
             |event: &mut Event| event.directory == directory && event.workspace == workspace;
-        lock(&self.events).extract_if(.., is_own).collect()
+        self.events.lock().extract_if(.., is_own).collect()
     }
 
     /// Discards the events and activity of a directory that is being deleted.
     pub(crate) fn forget(&self, directory: &Path) {
-        lock(&self.events).retain(|event| event.directory != directory);
-        lock(&self.activity).retain(|(other, _), _| other != directory);
+        self.events
+            .lock()
+            .retain(|event| event.directory != directory);
+        self.activity
+            .lock()
+            .retain(|(other, _), _| other != directory);
     }
 
     /// Returns and forgets the refusals for one directory and workspace.
     pub(crate) fn take_refusals(&self, directory: &Path, workspace: &str) -> Refusals {
         let key = (directory.to_owned(), workspace.to_owned());
-        lock(&self.activity)
+        self.activity
+            .lock()
             .get_mut(&key)
             .map(|activity| mem::take(&mut activity.refusals))
             .unwrap_or_default()

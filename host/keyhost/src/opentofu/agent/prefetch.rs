@@ -17,7 +17,6 @@ use super::invocation::Invocation;
 use super::session::Session;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::prefetch::{prefetch, prefetchable};
-use crate::mutex::lock;
 use crate::opentofu::state_resolution::caller::Caller;
 
 /// The maximum size of the metadata that is cached for a state, in bytes. The metadata of
@@ -105,7 +104,7 @@ fn latest_metadata(
         state.caller.directory().to_owned(),
         state.caller.workspace().to_owned(),
     );
-    let activity = lock(&agent.journal.activity);
+    let activity = agent.journal.activity.lock();
     let (_, metadata) = activity
         .get(&key)?
         .stored

@@ -9,16 +9,16 @@
 //! writes with the earlier key, and the user is told to repeat the `rekey`.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use keyhost_config::target::TargetName;
+use parking_lot::Mutex;
 use serde_json::json;
 
 use super::Session;
 use super::protocol::{Call, Response};
 use crate::error::Result;
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::mutex::lock;
 use crate::opentofu::state_resolution::ancestors::Process;
 use crate::opentofu::state_resolution::caller::Caller;
 use crate::opentofu::state_resolution::loader::Loaded;
@@ -35,20 +35,21 @@ impl Running {
     /// Keeps `run` for the later requests of the caller's `tofu`, if that process is known.
     pub(crate) fn keep(&self, caller: &Caller, run: &Arc<Run>) {
         if let Some(process) = caller.command.process {
-            lock(&self.runs).insert(process, Arc::clone(run));
+            self.runs.lock().insert(process, Arc::clone(run));
         }
     }
 
     /// The run of the caller's `tofu`. Also drops the keys of the processes that have ended.
     pub(crate) fn of(&self, caller: &Caller) -> Option<Arc<Run>> {
-        let mut runs = lock(&self.runs);
+        let mut runs = self.runs.lock();
         runs.retain(|process, _| process.is_running());
         runs.get(&caller.command.process?).cloned()
     }
 
     /// The session of a configuration that a `tofu` still uses.
     pub(super) fn session(&self, loaded: &Arc<Loaded>) -> Option<Arc<Session>> {
-        lock(&self.runs)
+        self.runs
+            .lock()
             .values()
             .find(|run| Arc::ptr_eq(&run.unit.loaded, loaded))
             .map(|run| Arc::clone(&run.session))
@@ -93,13 +94,13 @@ impl Run {
         respond: impl FnOnce(Option<StoredMetadata>) -> Result<Response>,
     ) -> Result<Response> {
         let request = json!([call, stored]).to_string();
-        if let Some(response) = lock(&self.responses).get(&request) {
+        if let Some(response) = self.responses.lock().get(&request) {
             return Ok(response.clone());
         }
 
         let response = respond(stored)?;
         if call.target == TargetName::State && matches!(response, Response::KeyPair { .. }) {
-            lock(&self.responses).insert(request, response.clone());
+            self.responses.lock().insert(request, response.clone());
         }
         Ok(response)
     }

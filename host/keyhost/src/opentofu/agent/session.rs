@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
+use parking_lot::Mutex;
 
 use crate::error::{Error, Result, UnitError};
 use crate::keys::decision::{Circumstances, Decision, decide};

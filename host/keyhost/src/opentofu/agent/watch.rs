@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use keyhost_secrets::secret::Secret;
+use parking_lot::Mutex;
 
 use super::journal::Journal;
 use crate::error::{Result, failure};
 use crate::keys::state::fields::Fields;
-use crate::mutex::lock;
 use crate::opentofu::state_resolution::caller::Caller;
 use crate::opentofu::state_resolution::loader::Loaded;
 
@@ -45,9 +45,9 @@ impl Watches {
         run: impl FnOnce() -> T,
     ) -> (T, Option<Fields>) {
         let key = (directory.to_owned(), workspace.to_owned());
-        lock(&self.active).insert(key.clone(), watch);
+        self.active.lock().insert(key.clone(), watch);
         let result = run();
-        match lock(&self.active).remove(&key) {
+        match self.active.lock().remove(&key) {
             Some(Watch::Record(fields)) => (result, fields),
             _ => (result, None),
         }
@@ -61,7 +61,7 @@ impl Watches {
         state: &Secret,
     ) -> Result<()> {
         let key = (caller.directory().to_owned(), caller.workspace().to_owned());
-        if !lock(&self.active).contains_key(&key) {
+        if !self.active.lock().contains_key(&key) {
             return Ok(());
         }
         // `tofu` reports a state that is not JSON.
@@ -69,7 +69,7 @@ impl Watches {
             return Ok(());
         };
 
-        let is_withheld = match lock(&self.active).get_mut(&key) {
+        let is_withheld = match self.active.lock().get_mut(&key) {
             Some(Watch::Record(recorded)) => {
                 *recorded = Some(fields);
                 false
@@ -93,7 +93,7 @@ impl Watches {
         current: Option<&Arc<Loaded>>,
     ) -> Result<()> {
         let key = (caller.directory().to_owned(), caller.workspace().to_owned());
-        let checked = match lock(&self.active).get(&key) {
+        let checked = match self.active.lock().get(&key) {
             Some(Watch::Allow { loaded, .. }) => Arc::clone(loaded),
             _ => return Ok(()),
         };

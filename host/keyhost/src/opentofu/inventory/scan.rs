@@ -26,7 +26,6 @@ use super::units::{self, Evaluated};
 use super::users::{KeyFileUse, SelectedFile};
 use super::{Entry, Gap, Inventory, Location, Skipped, Verdict, shared_locations};
 use crate::error::{Result, UnitError};
-use crate::mutex::lock;
 use crate::opentofu::runner::terragrunt::Outputs;
 use crate::opentofu::runner::variables::evaluated_variables;
 use crate::opentofu::state_resolution::environment::Environment;
@@ -77,7 +76,7 @@ impl Inventory<'_> {
         // Tell the servers which configuration the command's variables are meant for. Judging
         // starts them, so this has to follow it.
         for server in &self.servers {
-            lock(&server.agent().named_config).clone_from(&named_config);
+            server.agent().named_config.lock().clone_from(&named_config);
         }
         shared_locations::check(self, &mut entries);
         self.skip_other_keys(&mut entries);

@@ -16,16 +16,15 @@ use std::num::NonZeroUsize;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
 use keyhost_config::workspace;
 use keyhost_secrets::threads;
+use parking_lot::{Condvar, Mutex};
 
 use super::users::{FileValues, KeyFileUse, SelectedFile};
 use super::{Entry, Gap, Inventory, Location, Verdict};
 use crate::error::{Error, Result, TofuError};
-use crate::mutex::lock;
 use crate::opentofu::encryption::Access;
 use crate::opentofu::runner::Runner;
 use crate::opentofu::runner::first_keys::FirstKeys;
@@ -174,7 +173,7 @@ impl<'a, T: Send> Visit<'a, T> {
         // next one from a queue.
         let count = entries.len();
         let queue = Mutex::new(entries.into_iter());
-        let next = || lock(&queue).next();
+        let next = || queue.lock().next();
         threads::map(&vec![(); count], self.jobs, |()| {
             next().map(|(entry, verdict)| self.visit_entry(entry, verdict))
         });
@@ -340,7 +339,7 @@ impl<'a, T: Send> Visit<'a, T> {
             result,
         });
 
-        let (order, report) = &mut *lock(&self.output);
+        let (order, report) = &mut *self.output.lock();
         for visited in order.add(position, visited).into_iter().flatten() {
             if report(visited).is_break() {
                 self.is_cancelled.store(true, Ordering::SeqCst);
@@ -442,17 +441,15 @@ impl Slots {
     }
 
     fn set_limit(&self, limit: usize) {
-        lock(&self.usage).limit = limit;
+        self.usage.lock().limit = limit;
         self.changed.notify_all();
     }
 
     fn take(&self, purpose: Purpose) -> Slot<'_> {
-        let mut usage = self
-            .changed
-            .wait_while(lock(&self.usage), |usage| {
-                usage.taken.len() >= usage.limit || usage.taken.contains(&purpose)
-            })
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut usage = self.usage.lock();
+        self.changed.wait_while(&mut usage, |usage| {
+            usage.taken.len() >= usage.limit || usage.taken.contains(&purpose)
+        });
         usage.taken.insert(purpose.clone());
         Slot {
             slots: self,
@@ -463,7 +460,7 @@ impl Slots {
 
 impl Drop for Slot<'_> {
     fn drop(&mut self) {
-        lock(&self.slots.usage).taken.remove(&self.purpose);
+        self.slots.usage.lock().taken.remove(&self.purpose);
         self.slots.changed.notify_all();
     }
 }

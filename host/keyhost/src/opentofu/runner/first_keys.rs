@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use keyhost_config::reference::Address;
 use keyhost_secrets::message::message;
+use parking_lot::Mutex;
 use serde_json::Value;
 
 use crate::error::{Error, Result, TofuError};
@@ -13,7 +14,6 @@ use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::team::Team;
 use crate::keys::team::contents::Contents;
 use crate::keys::team::file::KeyFile;
-use crate::mutex::lock;
 use crate::opentofu::agent::readers::access_changes;
 use crate::opentofu::state_resolution::loader::Variant;
 use crate::opentofu::state_resolution::lookup::Lookup;
@@ -39,7 +39,7 @@ pub(crate) struct FirstKeys {
 impl FirstKeys {
     /// Records the first key of a configuration, and fails if a later one differs from it.
     pub(crate) fn check(&self, configuration: &Variant, key: &KeyDescription) -> Result<()> {
-        let mut keys = lock(&self.keys);
+        let mut keys = self.keys.lock();
         let first = keys
             .entry(configuration.clone())
             .or_insert_with(|| key.clone());
@@ -58,7 +58,7 @@ impl FirstKeys {
     /// recovery key. The first call records all `*.team` files, also for a state without a `team`,
     /// because a checkout can change a file before its first state's turn.
     pub(crate) fn check_key_file(&self, lookup: &Lookup, team: Option<&Team>) -> Result<()> {
-        let mut key_files = lock(&self.key_files);
+        let mut key_files = self.key_files.lock();
         let key_files = key_files.get_or_insert_with(|| read_key_files(lookup));
         let Some(team) = team else {
             return Ok(());

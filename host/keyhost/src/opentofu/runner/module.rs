@@ -18,7 +18,7 @@ mod workspaces;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use keyhost_config::inputs::Inputs;
@@ -27,6 +27,7 @@ use keyhost_config::outline::Outline;
 use keyhost_config::workspace;
 use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::shown_text::{self, Redactions};
+use parking_lot::Mutex;
 
 use super::command::{self, start_quickly};
 use super::process::{self, Finished, Observed};
@@ -35,7 +36,6 @@ use super::variables::Variables;
 use super::{Launch, Runner};
 use crate::error::{Error, Result, TofuError, UnitError};
 use crate::keys::migration::{Migration, OtherMethod};
-use crate::mutex::lock;
 use crate::opentofu::agent::journal::Refusals;
 use crate::opentofu::agent::protocol::Expected;
 use crate::opentofu::encryption::{Access, Encryption, Scope};
@@ -224,7 +224,9 @@ impl<'a> Module<'a> {
     /// directory has one entry, so only one location of a module can be open in place at a time.
     fn register(&self) {
         let sites = &self.runner.agent().resolver.scratch;
-        lock(sites).insert(self.directory(), self.location.site.clone());
+        sites
+            .lock()
+            .insert(self.directory(), self.location.site.clone());
     }
 
     /// Whether the module only shares a repository with keyhost's modules, and does not use
@@ -430,7 +432,7 @@ impl Drop for Module<'_> {
     fn drop(&mut self) {
         let agent = self.runner.agent();
         let directory = self.directory();
-        lock(&agent.resolver.scratch).remove(&directory);
+        agent.resolver.scratch.lock().remove(&directory);
         // A scratch directory is deleted with the module, and its records go with it.
         if self.scratch.is_some() {
             agent.journal.forget(&directory);

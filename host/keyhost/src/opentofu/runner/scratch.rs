@@ -8,19 +8,18 @@ use std::ffi::OsString;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::Mutex;
 use std::{fs, io};
 
 use keyhost_config::module::is_module_file;
 use keyhost_config::template;
 use keyhost_secrets::file;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use zeroize::Zeroizing;
 
 use super::messages::BACKEND_FILE;
 use crate::error::{Result, TofuError, UnitError};
-use crate::mutex::lock;
 use crate::opentofu::state_resolution::backend::{Backend, STATE_FILE};
 use crate::opentofu::state_resolution::site::Site;
 use crate::paths::canonical;
@@ -200,7 +199,7 @@ pub(crate) fn private_directory() -> io::Result<TempDir> {
 
 /// Like [`private_directory`], for files that no recovery needs.
 pub(crate) fn disposable_directory() -> io::Result<TempDir> {
-    let mut all = lock(&DISPOSABLE);
+    let mut all = DISPOSABLE.lock();
     all.retain(|path| path.exists());
 
     let directory = private_directory()?;
@@ -210,7 +209,7 @@ pub(crate) fn disposable_directory() -> io::Result<TempDir> {
 
 /// Deletes the temporary files that may hold secrets. None is created while `exit` then runs.
 pub fn clean_up_before(exit: impl FnOnce()) {
-    let all = lock(&DISPOSABLE);
+    let all = DISPOSABLE.lock();
     for path in all.iter() {
         let _ = fs::remove_dir_all(path);
     }

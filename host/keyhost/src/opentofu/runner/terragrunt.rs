@@ -14,7 +14,6 @@ use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::Mutex;
 
 use keyhost_config::Context;
 use keyhost_config::states::Declaration;
@@ -22,6 +21,7 @@ use keyhost_secrets::file;
 use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text::sanitize;
 use memchr::memmem;
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -32,7 +32,6 @@ use super::process::{self, Finished};
 use super::relay::{Call, FINAL_CALL, PROGRAM, Relay};
 use super::{Launch, Runner};
 use crate::error::{Error, Result, TofuError, failure};
-use crate::mutex::lock;
 use crate::opentofu::agent::protocol::Payload;
 use crate::opentofu::encryption::Access;
 use crate::opentofu::state_resolution::caller::Caller;
@@ -554,14 +553,14 @@ impl Outputs {
         // missing settings and can differ between units. Caching its outputs does no harm, because
         // a backend that has those settings has another `key`.
         if backend.missing.is_none()
-            && let Some(outputs) = lock(&self.0).get(&key)
+            && let Some(outputs) = self.0.lock().get(&key)
         {
             return Ok(outputs.clone());
         }
 
         let outputs =
             Module::at(runner.clone(), Location::new(site), launch)?.outputs(workspace)?;
-        lock(&self.0).insert(key, outputs.clone());
+        self.0.lock().insert(key, outputs.clone());
         Ok(outputs)
     }
 }

@@ -29,7 +29,6 @@ use crate::error::{Result, TofuError};
 use crate::keys::envelope::Contents;
 use crate::keys::external_key_provider::metadata::unwrap;
 use crate::keys::migration::Migration;
-use crate::mutex::lock;
 use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::invocation::{Invocation, Mode};
 use crate::opentofu::server::Server;
@@ -469,7 +468,10 @@ fn declares_leases(agent: &Agent) -> bool {
 
 /// Whether a `tofu` in this directory has called the agent, and so has got `TF_ENCRYPTION`.
 fn called_agent_from(agent: &Agent, directory: &Path) -> bool {
-    lock(&agent.journal.activity)
+    agent
+        .journal
+        .activity
+        .lock()
         .keys()
         .any(|(served, _)| served == directory)
 }
@@ -478,7 +480,10 @@ fn called_agent_from(agent: &Agent, directory: &Path) -> bool {
 /// Terragrunt's copy of one. [`diagnosis::after_command`] has then reported that state, or the agent
 /// has refused the module with other advice.
 fn is_already_reported(agent: &Agent, directory: &Path, backend: &Backend) -> bool {
-    lock(&agent.journal.activity)
+    agent
+        .journal
+        .activity
+        .lock()
         .iter()
         .filter(|((served, _), activity)| {
             served == directory && !activity.has_read_encrypted_state()

@@ -30,7 +30,6 @@ use super::{guard, remote};
 use crate::error::Error;
 use crate::keys::envelope::Contents;
 use crate::keys::migration::{Migration, OtherMethod};
-use crate::mutex::lock;
 use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::invocation::Invocation;
 use crate::opentofu::runner::{damage, messages};
@@ -71,7 +70,7 @@ pub fn before_command(agent: &Agent, directory: &Path) -> Option<Finding> {
 /// from a remote backend, this runs `tofu` again, without write access, to see whether that state
 /// is unencrypted or damaged.
 pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> Vec<Finding> {
-    let activity = lock(&agent.journal.activity).clone();
+    let activity = agent.journal.activity.lock().clone();
     let mut findings = Vec::new();
     let mut directories = BTreeSet::new();
     let deadline = Instant::now() + BACKEND_TIMEOUT;

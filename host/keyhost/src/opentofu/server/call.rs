@@ -29,7 +29,6 @@ use super::writes::writes;
 use crate::error::{Error, Result, UnitError, failure};
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::overridden;
-use crate::mutex::lock;
 use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::journal::Overridden;
 use crate::opentofu::agent::protocol::{Call, HexKey, Payload, Response, Role};
@@ -101,7 +100,7 @@ pub(super) fn serve_call(
         .watches
         .check_configuration(&agent.journal, caller, Some(&unit.loaded))?;
     // The configuration is served, so `report_change` may warn about its next change.
-    lock(&agent.outdated).remove(&unit.loaded.variant.identity);
+    agent.outdated.lock().remove(&unit.loaded.variant.identity);
 
     let session = agent.session(&unit.loaded);
     let run = Arc::new(Run::new(lookup, unit, session, caller));
@@ -153,7 +152,7 @@ pub(super) fn check_expected(agent: &Agent, call: &Call, caller: &Caller) -> Res
         && let Some(setting) = expected.difference(caller)
     {
         let key = ((&expected.directory).into(), expected.workspace.clone());
-        let mut activity = lock(&agent.journal.activity);
+        let mut activity = agent.journal.activity.lock();
         activity.entry(key).or_default().refusals.overridden = Some(Overridden {
             setting,
             data_directory: caller.data_directory(),
@@ -176,7 +175,7 @@ pub(super) fn unused_key() -> Result<Response> {
 /// until that configuration has been served again.
 pub(super) fn report_change(agent: &Agent, config: &Path) -> Option<PathBuf> {
     let file = identity(&agent.resolver.loader.changed_file(config)?);
-    if lock(&agent.outdated).insert(identity(config)) {
+    if agent.outdated.lock().insert(identity(config)) {
         agent.options.callbacks.warn_message(&message!(
             "{} changed after `keyhost exec` started, so keyhost may prompt for each key",
             shown(&file),

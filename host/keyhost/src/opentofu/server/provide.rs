@@ -35,7 +35,6 @@ use crate::keys::decision::Key;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::selection::writer;
 use crate::keys::team::require_own_access;
-use crate::mutex::lock;
 use crate::opentofu::agent::journal::EventKind;
 use crate::opentofu::agent::protocol::{Call, Decryption, DecryptionKeys, HexKey, Response, Role};
 use crate::opentofu::agent::readers::{
@@ -341,7 +340,7 @@ fn allow_prompts(session: &Session) {
     session.providers().teams.forget_failures();
     #[cfg(feature = "age")]
     keyhost_native::age::forget_failed_prompts();
-    lock(&session.deferred).retain(
+    session.deferred.lock().retain(
         |_, (_, error)| !matches!(error, Error::Native { address, .. } if address.kind() == "age"),
     );
 }

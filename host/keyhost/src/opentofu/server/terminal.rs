@@ -8,20 +8,19 @@
 use std::fs::File;
 use std::io;
 use std::os::fd::AsRawFd;
-use std::sync::Mutex;
 
 use keyhost_secrets::message::message;
 use keyhost_secrets::{process_group, terminal};
+use parking_lot::Mutex;
 use rustix::termios::tcgetpgrp;
 
 use crate::error::{Result, failure};
-use crate::mutex::lock;
 
 /// Permanently releases the controlling terminal if another process group is in its foreground.
 pub(super) fn release_if_in_background() -> Result<()> {
     static RELEASE: Mutex<()> = Mutex::new(());
 
-    let _release = lock(&RELEASE);
+    let _release = RELEASE.lock();
     let Ok(device) = File::open("/dev/tty") else {
         return Ok(());
     };

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use keyhost_config::inputs::Inputs;
@@ -20,13 +20,13 @@ use keyhost_config::source::ConfigError;
 use keyhost_config::target::TargetName;
 use keyhost_config::{Config, Context};
 use keyhost_secrets::shown_text;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::enclosing::Enclosing;
 use super::lookup::Lookup;
 use super::site::StateVariables;
 use crate::error::Result;
-use crate::mutex::lock;
 use crate::paths::identity;
 
 /// A configuration, evaluated with one set of variables.
@@ -127,14 +127,14 @@ impl Loader {
     /// Refuses configuration and variables files that are written from now on, but not data files.
     /// A client of the agent could otherwise write a configuration that reveals the inputs.
     pub(crate) fn refuse_later_files(&self) {
-        *lock(&self.cutoff) = Some(SystemTime::now());
+        *self.cutoff.lock() = Some(SystemTime::now());
     }
 
     /// A file that makes [`Loader::load`] refuse the configuration at `path`: one that changed
     /// after it was read, or `path` itself if it was written after [`Loader::refuse_later_files`].
     /// Returns `None` if nothing has tried to load `path`.
     pub(crate) fn changed_file(&self, path: &Path) -> Option<PathBuf> {
-        let files = lock(&self.files);
+        let files = self.files.lock();
         let file = files.get(&identity(path))?;
         if let Some(changed) = file.context.changed_file() {
             return Some(changed);
@@ -144,13 +144,14 @@ impl Loader {
         if !file.variants.is_empty() {
             return None;
         }
-        (change_time(path)? > (*lock(&self.cutoff))?).then(|| path.to_owned())
+        (change_time(path)? > (*self.cutoff.lock())?).then(|| path.to_owned())
     }
 
     /// Every configuration that has been loaded so far. One that was evaluated for several
     /// workspaces or sets of variables appears only once, so do not rely on the variables' values.
     pub(crate) fn loaded(&self) -> Vec<Arc<Loaded>> {
-        lock(&self.files)
+        self.files
+            .lock()
             .values()
             .filter_map(|file| file.variants.values().next().cloned())
             .collect()
@@ -164,7 +165,7 @@ impl Loader {
         workspace: &str,
         variables: &StateVariables,
     ) -> Result<Arc<Loaded>> {
-        let mut files = lock(&self.files);
+        let mut files = self.files.lock();
         let identity = identity(path);
         let file = files.entry(identity.clone()).or_insert_with(|| {
             // A fork shares the files already read, but watches only those of this configuration.
@@ -195,7 +196,7 @@ impl Loader {
         }
 
         let mut context = variables.add_to(file.context.clone().workspace(workspace));
-        if let Some(time) = *lock(&self.cutoff) {
+        if let Some(time) = *self.cutoff.lock() {
             context = context.written_before(time);
         }
 

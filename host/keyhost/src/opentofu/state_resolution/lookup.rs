@@ -12,7 +12,7 @@
 
 use std::mem;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use keyhost_config::Context;
 use keyhost_config::backend::BackendBlock;
@@ -21,6 +21,7 @@ use keyhost_config::lookup::{self, FILE_NAME};
 use keyhost_config::source::ConfigError;
 use keyhost_config::states::{Declaration, States};
 use keyhost_secrets::message::{Message, message};
+use parking_lot::Mutex;
 
 use super::caller::Caller;
 use super::command_line::CommandLine;
@@ -32,7 +33,6 @@ use super::stack_copy::refuse_stack_copy;
 use super::tree::Tree;
 use crate::error::unit::CUT_OFF;
 use crate::error::{Error, Result, UnitError};
-use crate::mutex::lock;
 use crate::paths::{canonical, directory_of, identity, module_name, repository, shown};
 
 /// The source of a working directory.
@@ -109,12 +109,16 @@ impl Lookup {
     }
 
     pub(crate) fn tree(&self) -> Arc<Tree> {
-        Arc::clone(lock(&self.tree).get_or_insert_with(|| Arc::new(Tree::read(&self.top()))))
+        Arc::clone(
+            self.tree
+                .lock()
+                .get_or_insert_with(|| Arc::new(Tree::read(&self.top()))),
+        )
     }
 
     /// The tree, if a check has read it. Only then are its [`Lookup::omissions`] worth a warning.
     pub(crate) fn used_tree(&self) -> Option<Arc<Tree>> {
-        lock(&self.tree).clone()
+        self.tree.lock().clone()
     }
 
     /// Says what a search has left out, apart from the paths that the user has excluded.
@@ -182,7 +186,7 @@ impl Lookup {
             // Terragrunt generates a stack's units while it runs, so the cached tree may lack them.
             // The new tree replaces it for all clones. Whoever has the old one can still use it.
             .or_else(|| {
-                lock(&self.tree).take();
+                self.tree.lock().take();
                 find_in(&self.tree())
             })
             // Terragrunt may have hashed a path through a link that the tree does not have.

@@ -14,12 +14,13 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use keyhost_config::lookup::{FILE_NAME, relative};
 use keyhost_config::source::ConfigError;
 use keyhost_config::workspace;
 use keyhost_secrets::file;
+use parking_lot::Mutex;
 
 use super::backend::envelope_metadata;
 use super::caller::Caller;
@@ -34,7 +35,6 @@ use super::tree::Tree;
 use crate::error::Result;
 use crate::keys::external_key_provider::metadata::unwrap;
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::mutex::lock;
 use crate::paths::{canonical, directory_of, identity, repository, shown};
 
 const MAXIMUM_CONFIG_SIZE: usize = 16 << 20;
@@ -75,7 +75,7 @@ impl Resolver {
     }
 
     pub(crate) fn site(&self, lookup: &Lookup, caller: &Caller) -> Result<Site> {
-        let registered = lock(&self.scratch).get(caller.directory()).cloned();
+        let registered = self.scratch.lock().get(caller.directory()).cloned();
         registered.map_or_else(|| Site::of(lookup, caller), Ok)
     }
 

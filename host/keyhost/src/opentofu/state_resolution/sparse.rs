@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::SystemTime;
 
 use keyhost_config::lookup::FILE_NAME;
 use keyhost_secrets::file;
+use parking_lot::Mutex;
 
 use crate::error::UnitError;
 use crate::git;
-use crate::mutex::lock;
 use crate::paths::repository;
 
 const MAXIMUM_FILE_SIZE: usize = 1 << 20;
@@ -40,7 +40,8 @@ impl Omitted {
             let paths = git::omitted(top, &[&format!(":(glob)**/{FILE_NAME}")])?;
             Ok(paths.iter().map(|path| top.join(path)).collect())
         };
-        lock(&self.0)
+        self.0
+            .lock()
             .entry((top.to_owned(), written.ok()))
             .or_insert_with(list)
             .clone()

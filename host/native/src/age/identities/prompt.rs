@@ -13,7 +13,6 @@ use std::env;
 use std::ffi::OsString;
 use std::io::ErrorKind;
 use std::process::{Command, Stdio};
-use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use age::Callbacks;
@@ -22,12 +21,12 @@ use age::secrecy::{ExposeSecret, SecretString};
 use keyhost_secrets::message::{Explain, Message};
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::terminal;
+use parking_lot::{Mutex, MutexGuard};
 use pinentry::{ConfirmationDialog, PassphraseInput};
 
 use super::prompt_lock::PromptLock;
 use super::terminal_prompt;
 use super::unusable::Unusable;
-use crate::mutex::lock;
 use crate::prompter::{Prompter, Reply};
 
 /// The number of passphrase attempts, as in OpenSSH.
@@ -52,7 +51,7 @@ pub fn forget_failed_prompts() {
 }
 
 fn failures() -> MutexGuard<'static, BTreeMap<Digest, (Instant, Unusable)>> {
-    lock(&FAILURES)
+    FAILURES.lock()
 }
 
 /// Private keys that may have cost a prompt, by the digest of their encrypted form or of the
@@ -67,7 +66,7 @@ impl<T: Clone> PromptCache<T> {
 
     /// Waits for any prompt of this cache that is in progress.
     pub(super) fn has(&self, id: Digest) -> bool {
-        let keys = lock(&self.0);
+        let keys = self.0.lock();
         keys.contains_key(&id)
     }
 
@@ -81,7 +80,7 @@ impl<T: Clone> PromptCache<T> {
         fetch: impl FnOnce() -> Result<T, Message>,
     ) -> Result<T, Message> {
         let fetch = || {
-            let _one_prompt = lock(&TERMINAL);
+            let _one_prompt = TERMINAL.lock();
             fetch().map_err(Unusable::Other)
         };
         self.cached(id, fetch, |_| true)
@@ -115,7 +114,7 @@ impl<T: Clone> PromptCache<T> {
         fetch: impl FnOnce() -> Result<T, Unusable>,
         is_remembered: impl FnOnce(&Unusable) -> bool,
     ) -> Result<T, Unusable> {
-        let mut keys = lock(&self.0);
+        let mut keys = self.0.lock();
         if let Some(key) = keys.get(&id) {
             return Ok(key.clone());
         }
@@ -173,7 +172,7 @@ fn ask_passphrase(description: &str) -> Result<SecretString, Unusable> {
 /// Calls `prompt` once no other thread, and no other process of the pipeline, is prompting. The
 /// progress bar is hidden meanwhile.
 fn in_turn<T>(prompt: impl FnOnce() -> T) -> T {
-    let _threads = lock(&TERMINAL);
+    let _threads = TERMINAL.lock();
     terminal::interact(|| {
         let _processes = PromptLock::acquire();
         prompt()

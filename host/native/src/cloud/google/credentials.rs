@@ -2,7 +2,6 @@
 //! refreshes them.
 
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 
 use google_cloud_auth::credentials::{
     AccessTokenCredentials, external_account, external_account_authorized_user, impersonated, mds,
@@ -13,13 +12,13 @@ use keyhost_secrets::env_path::home;
 use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
+use parking_lot::Mutex;
 use serde_json::Value;
 
 use super::quota;
 use crate::cloud::TokenSource;
 use crate::cloud::worker::Worker;
 use crate::files::read_credential;
-use crate::mutex::lock;
 use crate::provider::{Error, RESTART_AFTER_LOGIN, Result, Settings};
 use crate::remote::{causes, exposed, variable};
 
@@ -170,7 +169,7 @@ impl Credentials {
 
 impl TokenSource for Credentials {
     fn token(&self) -> Result<Secret> {
-        let (worker, current) = &mut *lock(&self.state);
+        let (worker, current) = &mut *self.state.lock();
         let fetched = worker.run(fetch(self.build, self.file.clone(), current.take()));
         let (credentials, token) = fetched.map_err(|error| {
             let help = self.help;

@@ -1,9 +1,10 @@
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use keyhost_test_support::give_away;
+use parking_lot::Mutex;
 
 use super::lock::Lock;
 use super::{Cache, Digest, compile, entry_name};
@@ -28,7 +29,7 @@ impl Fixture {
 
     fn cache(&self) -> Cache {
         let warnings = Arc::clone(&self.warnings);
-        let warn = Box::new(move |text: &str| warnings.lock().expect("lock").push(text.to_owned()));
+        let warn = Box::new(move |text: &str| warnings.lock().push(text.to_owned()));
         Cache::new(self.directory.path().join("cache"), warn)
     }
 
@@ -54,7 +55,7 @@ impl Fixture {
     }
 
     fn warnings(&self) -> Vec<String> {
-        std::mem::take(&mut *self.warnings.lock().expect("lock"))
+        std::mem::take(&mut *self.warnings.lock())
     }
 }
 

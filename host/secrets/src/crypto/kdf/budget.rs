@@ -2,10 +2,11 @@
 //! because untrusted metadata chooses the memory cost, and many files can be decrypted in parallel.
 
 use std::env;
-use std::sync::{Condvar, LazyLock, Mutex, PoisonError};
+use std::sync::LazyLock;
+
+use parking_lot::{Condvar, Mutex};
 
 use crate::message::{Explain, Message, message};
-use crate::mutex::lock;
 
 /// The environment variable that overrides the budget, in MiB.
 const VARIABLE: &str = "KEYHOST_KDF_MEMORY_MIB";
@@ -94,11 +95,8 @@ impl Budget {
         self.check(kib)?;
 
         let mib = kib.div_ceil(1024);
-        let free = lock(&self.free_mib);
-        let mut free = self
-            .released
-            .wait_while(free, |free| *free < mib)
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut free = self.free_mib.lock();
+        self.released.wait_while(&mut free, |free| *free < mib);
         *free -= mib;
         Ok(Reservation { budget: self, mib })
     }
@@ -109,7 +107,7 @@ impl Drop for Reservation<'_> {
         let Budget {
             free_mib, released, ..
         } = self.budget;
-        *lock(free_mib) += self.mib;
+        *free_mib.lock() += self.mib;
         released.notify_all();
     }
 }
@@ -141,6 +139,6 @@ mod tests {
             total
         });
         assert!(totals.iter().all(|total| *total <= 5), "{totals:?}");
-        assert_eq!(*budget.free_mib.lock().expect("budget"), 5);
+        assert_eq!(*budget.free_mib.lock(), 5);
     }
 }

@@ -2,14 +2,13 @@
 //! passphrase guesses cheaply.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 
 use keyhost_secrets::crypto::kdf::Kdf;
 use keyhost_secrets::sha256::Digest;
+use parking_lot::Mutex;
 
 use crate::keys::key_provider::graph::weakness::Weakness;
 use crate::keys::key_provider::metadata::MetadataError;
-use crate::mutex::lock;
 
 /// Refuses derivations below the minimum cost of a new key.
 pub(crate) fn check_cost(derivations: &[&Kdf]) -> Result<(), MetadataError> {
@@ -33,7 +32,7 @@ impl Disclosed {
     /// Records the iteration count of each PBKDF2 salt. Fails if a salt was already used with a
     /// different count.
     pub(crate) fn record(&self, derivations: &[&Kdf]) -> Result<(), MetadataError> {
-        let mut counts = lock(&self.0);
+        let mut counts = self.0.lock();
         for kdf in derivations {
             if let Some(iterations) = kdf.algorithm.iterations_tied_to_salt()
                 && *counts.entry(Digest::of(&kdf.salt)).or_insert(iterations) != iterations

@@ -1,6 +1,6 @@
 //! Prevents lockouts by recovering each new key from its metadata before it is used.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use keyhost_config::decode::KeySource;
 use keyhost_config::reference::Address;
@@ -10,6 +10,7 @@ use keyhost_sandbox::fault::Fault;
 use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
+use parking_lot::Mutex;
 
 use crate::error::{Error, Result};
 use crate::keys::key_provider::KeyProviders;
@@ -17,7 +18,6 @@ use crate::keys::key_provider::chain::{Chain, Evaluation, Strength};
 use crate::keys::key_provider::class::Class;
 use crate::keys::key_provider::graph::weakness::KeyError;
 use crate::keys::key_provider::provider::{ProvidedKey, WantedKey};
-use crate::mutex::lock;
 
 const DIFFERENT_KEY: &str = "the provider returned a different key";
 
@@ -89,7 +89,7 @@ fn replay(
     let stored = chain.evaluate(request, Strength::Any, |node, inputs, graph| {
         // After a provider has denied access, or `mirror_literal_keys` has changed a key, the
         // inputs are assumed rather than recovered, so the response must not be cached.
-        let has_assumed_inputs = !inputs.is_empty() && (is_mirrored || lock(&denied).is_some());
+        let has_assumed_inputs = !inputs.is_empty() && (is_mirrored || denied.lock().is_some());
         let provide = || node.provider.provide(request, inputs, graph);
         let response = if has_assumed_inputs {
             provide().map(Arc::new)
@@ -104,7 +104,7 @@ fn replay(
             // This user has no permission to decrypt. Continue with the provider's response for the
             // new key, so that the rest of the chain is still checked.
             Err(error) if is_access_denied(&error) => {
-                *lock(&denied) = Some(error);
+                *denied.lock() = Some(error);
                 Ok(Arc::clone(original))
             }
             Err(error) if is_service_failure(providers, &node.address, &error) => {
@@ -118,7 +118,7 @@ fn replay(
         }
     })?;
 
-    let denied = lock(&denied).take().map(Recovery::Denied);
+    let denied = denied.lock().take().map(Recovery::Denied);
     Ok((stored, denied))
 }
 

@@ -18,7 +18,6 @@ use keyhost_config::workspace;
 use super::Module;
 use super::backend::INIT;
 use crate::keys::migration::Migration;
-use crate::mutex::lock;
 use crate::opentofu::runner::messages::{INIT_BACKEND_STEP, reached_provider_step};
 use crate::opentofu::runner::process::{self, Observed};
 use crate::opentofu::runner::scratch::Scratch;
@@ -70,13 +69,15 @@ impl Module<'_> {
         let output = String::from_utf8_lossy(&init.process.stdout);
         let is_intact = init.method.is_some() && reached_provider_step(&output);
         if is_intact || init.failure.is_some() {
-            *lock(&self.first_read) = Some(init);
+            *self.first_read.lock() = Some(init);
         }
     }
 
     /// Returns, only once, the encrypted state that `tofu init` has read. The process may have
     /// failed even if the state is intact.
     pub(crate) fn take_first_read(&self, workspace: &str) -> Option<Observed> {
-        lock(&self.first_read).take_if(|_| workspace == workspace::DEFAULT)
+        self.first_read
+            .lock()
+            .take_if(|_| workspace == workspace::DEFAULT)
     }
 }

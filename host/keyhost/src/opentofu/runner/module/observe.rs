@@ -20,7 +20,6 @@ use super::Module;
 use crate::error::{Result, TofuError};
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::migration::OtherMethod;
-use crate::mutex::lock;
 use crate::opentofu::agent::journal::EventKind;
 use crate::opentofu::encryption::Encryption;
 use crate::opentofu::runner::command::start_quickly;
@@ -259,7 +258,7 @@ impl Module<'_> {
             return Some(fs::metadata(path).ok()?.len());
         }
 
-        let activity = lock(&self.runner.agent().journal.activity);
+        let activity = self.runner.agent().journal.activity.lock();
         activity
             .get(&(self.directory(), workspace.to_owned()))?
             .state_size
@@ -269,7 +268,14 @@ impl Module<'_> {
     /// detect a program that ignores `TF_ENCRYPTION`.
     pub(crate) fn require_key_request(&self, workspace: &str) -> Result<()> {
         let key = (self.directory(), workspace.to_owned());
-        if !lock(&self.runner.agent().journal.activity).contains_key(&key) {
+        if !self
+            .runner
+            .agent()
+            .journal
+            .activity
+            .lock()
+            .contains_key(&key)
+        {
             let program = shown_text::path(self.launch.program.as_ref());
             return Err(TofuError::NoKeyRequested(program).into());
         }

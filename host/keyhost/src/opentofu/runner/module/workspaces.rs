@@ -22,7 +22,6 @@ use memchr::memmem;
 
 use super::{LIST_WORKSPACES, Module};
 use crate::error::{Result, TofuError};
-use crate::mutex::lock;
 use crate::opentofu::agent::BackendType;
 use crate::opentofu::runner::messages::{self, LISTING_DENIED, NO_WORKSPACES};
 use crate::opentofu::runner::scratch::disposable_directory;
@@ -100,13 +99,13 @@ impl Module<'_> {
         let location = &self.location;
         let is_declared_remote = location.is_declared && !location.site.backend.is_local();
         if location.has_wildcard || is_declared_remote {
-            *lock(&self.empty) = Some(BTreeSet::new());
+            *self.empty.lock() = Some(BTreeSet::new());
         }
     }
 
     /// Records that a workspace has no state.
     pub(crate) fn note_empty(&self, workspace: &str) {
-        if let Some(empty) = &mut *lock(&self.empty) {
+        if let Some(empty) = &mut *self.empty.lock() {
             empty.insert(workspace.to_owned());
         }
     }
@@ -115,7 +114,9 @@ impl Module<'_> {
     /// a declared location should have.
     pub(crate) fn take_empty_gap(&self, workspaces: &[String]) -> Option<Gap> {
         let first = workspaces.first()?;
-        lock(&self.empty).take_if(|empty| workspaces.iter().all(|name| empty.contains(name)))?;
+        self.empty
+            .lock()
+            .take_if(|empty| workspaces.iter().all(|name| empty.contains(name)))?;
 
         let sign = Sign::EmptyLocation {
             location: self.location(first),
@@ -159,7 +160,7 @@ impl Module<'_> {
     fn ask_for_workspaces(&self) -> Result<Option<WorkspaceList>> {
         let known = &self.runner.agent().without_workspaces;
         let backend_type = self.backend_type();
-        if lock(known).contains(&backend_type) {
+        if known.lock().contains(&backend_type) {
             return Ok(None);
         }
 
@@ -180,7 +181,7 @@ impl Module<'_> {
 
         let list = self.run_for_backend(&mut command, Stdio::piped())?;
         if list.failed_with(NO_WORKSPACES) {
-            lock(known).insert(backend_type);
+            known.lock().insert(backend_type);
             return Ok(None);
         }
 

@@ -13,7 +13,6 @@ use std::time::SystemTime;
 use keyhost_config::lookup;
 
 use super::{Finding, damage_of_local_state};
-use crate::mutex::lock;
 use crate::opentofu::agent::Agent;
 use crate::opentofu::state_resolution::backend::is_file_encrypted;
 use crate::opentofu::state_resolution::neighbour::is_neighbouring_site;
@@ -32,7 +31,7 @@ pub(super) fn after_failure(agent: &Agent, directory: &Path) -> Option<Finding> 
 
     // A script may have run `tofu` here in several workspaces, which all share the file.
     let absolute = canonical(directory);
-    let mut runs = lock(&agent.journal.activity).clone();
+    let mut runs = agent.journal.activity.lock().clone();
     runs.retain(|(other, _), _| *other == absolute);
 
     let last_start = runs.values().filter_map(|run| run.last_start).max();

@@ -14,7 +14,6 @@ use std::sync::Arc;
 use keyhost_secrets::message::Message;
 use keyhost_secrets::terminal;
 
-use crate::mutex::lock;
 use crate::opentofu::agent::journal::{Activity, RequestError};
 use crate::opentofu::agent::{Agent, Session};
 use crate::paths::shown;
@@ -73,7 +72,7 @@ pub fn failures_with_sessions(agent: &Agent) -> Vec<(Message, Option<Arc<Session
 /// Groups the errors by their *reason*: the message without the place where it occurred.
 fn group_by_reason(agent: &Agent) -> BTreeMap<Message, Occurrences> {
     let mut reasons = BTreeMap::new();
-    for ((directory, workspace), activity) in lock(&agent.journal.activity).iter() {
+    for ((directory, workspace), activity) in agent.journal.activity.lock().iter() {
         // Terragrunt runs `tofu` in a copy of the module, but the user knows it by its source.
         let module = shown(activity.source.as_ref().unwrap_or(directory));
         for error in &activity.errors {

@@ -25,7 +25,6 @@ use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::selection::{self, writer};
 use crate::keys::overridden;
-use crate::mutex::lock;
 use crate::opentofu::agent::difference::{Comparison, Tofu, effective};
 use crate::opentofu::agent::protocol::{Call, Role};
 use crate::opentofu::agent::secrets::check_hidden;
@@ -100,7 +99,11 @@ pub(crate) fn check_inputs(
             addresses,
             source,
             // `scratch` has each directory in which keyhost runs `tofu` itself, as for `rekey`.
-            is_run_by_keyhost: lock(&agent.resolver.scratch).contains_key(reading.directory()),
+            is_run_by_keyhost: agent
+                .resolver
+                .scratch
+                .lock()
+                .contains_key(reading.directory()),
         };
         check.run()?;
     }

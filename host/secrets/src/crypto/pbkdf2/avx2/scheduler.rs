@@ -4,12 +4,12 @@
 //! advances the tasks at the front of a shared queue by one time slice, and the others sleep.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+
+use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use super::block::KeyBlock;
 use super::kernel::Kernel;
 use super::lanes::LANES;
-use crate::mutex::lock;
 
 /// The iterations in a time slice, which takes a few milliseconds.
 pub(super) const SLICE: u32 = 4096;
@@ -52,7 +52,7 @@ impl Scheduler {
 
     /// Applies `iterations` more HMACs to a block.
     pub(super) fn run(&self, block: Box<KeyBlock>, iterations: u32) -> Box<KeyBlock> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.last_id += 1;
         let id = state.last_id;
         state.queue.push_back(Task {
@@ -67,13 +67,10 @@ impl Scheduler {
                 return block;
             }
 
-            state = match batch_size(state.queue.len(), state.idle_cores) {
-                0 => self
-                    .changed
-                    .wait(state)
-                    .unwrap_or_else(PoisonError::into_inner),
-                size => self.advance(state, size),
-            };
+            match batch_size(state.queue.len(), state.idle_cores) {
+                0 => self.changed.wait(&mut state),
+                size => state = self.advance(state, size),
+            }
         }
     }
 
@@ -95,7 +92,7 @@ impl Scheduler {
         let mut blocks: Vec<_> = tasks.iter_mut().map(|task| &mut *task.block).collect();
         self.kernel.iterate(&mut blocks, iterations);
 
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.idle_cores += 1;
         for mut task in tasks {
             task.remaining -= iterations;
@@ -113,10 +110,6 @@ impl Scheduler {
         if batch_size(state.queue.len(), state.idle_cores) > 0 {
             self.changed.notify_one();
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        lock(&self.state)
     }
 }
 

@@ -1,10 +1,11 @@
 //! Which rewrites keyhost refuses, given its doubts and what the state shows.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::StoredMetadata;
 use crate::keys::callbacks::Callbacks;
-use crate::mutex::lock;
 use crate::opentofu::server::key_check::verdict::tests::Verdict::{
     self, Allowed, Refused, RefusedIfStrict, Warned,
 };
@@ -44,7 +45,7 @@ struct WarningCount(Mutex<usize>);
 
 impl Callbacks for WarningCount {
     fn warn(&self, _: &str) {
-        *lock(&self.0) += 1;
+        *self.0.lock() += 1;
     }
 }
 
@@ -69,7 +70,7 @@ fn a_variable_never_silently_gives_a_file_another_key() {
             let doubts =
                 providers.file_doubts(&setup.environment, setup.module(), variables, false);
             providers.check_file(doubts, metadata)?;
-            Ok(*lock(&warnings.0))
+            Ok(*warnings.0.lock())
         });
         assert_eq!(verdict, expected, "{inputs} {rewrite:?}, with {provider}");
     }
