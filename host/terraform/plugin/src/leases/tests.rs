@@ -242,7 +242,7 @@ async fn a_close_responds_during_a_slow_renewal_and_then_uses_its_state() {
     fake.release();
     leases.close_all().await;
     assert_eq!(fake.calls(), ["open a", "renew a", "close a+"]);
-    assert_eq!(*fake.unclosed.lock().expect("lock"), []);
+    assert_eq!(*fake.unclosed.lock(), []);
 }
 
 #[tokio::test]
@@ -261,7 +261,7 @@ async fn close_all_waits_for_a_slow_close_whose_failure_is_reported() {
     close_all.await;
     assert_eq!(fake.calls(), ["open a", "close a"]);
     assert_eq!(
-        *fake.unclosed.lock().expect("lock"),
+        *fake.unclosed.lock(),
         [Diagnostic::error("fake failure", "")]
     );
 }

@@ -2,7 +2,7 @@
 
 use keyhost_secrets::sha256::Digest;
 
-use super::{BOB, Checkout, KMS, TEAM, address, lock};
+use super::{BOB, Checkout, KMS, TEAM, address};
 use crate::keys::team::Team;
 use crate::keys::team::member::describe_services;
 
@@ -20,7 +20,7 @@ fn a_service_description_is_stored_as_a_digest_unless_it_is_one_short_printable_
         (" key", false),
         ("key ", false),
     ] {
-        *lock(&checkout.kms.service) = service.to_owned();
+        *checkout.kms.service.lock() = service.to_owned();
         let stored = checkout.run(|providers, _| describe_services(providers, &address(KMS)));
         let expected = if is_plain {
             format!("{KMS} {service}")
@@ -35,7 +35,7 @@ fn a_service_description_is_stored_as_a_digest_unless_it_is_one_short_printable_
 fn rotation_is_refused_if_a_provider_member_now_uses_another_service() {
     let checkout = Checkout::new(&["alice", KMS]);
     checkout.run(|_, key| key.rotate().expect("rotated"));
-    *lock(&checkout.kms.service) = "another server".to_owned();
+    *checkout.kms.service.lock() = "another server".to_owned();
     let error = checkout.run(|_, key| key.rotate().err().expect("refused").to_string());
     assert!(error.contains("cannot give the new secret to"), "{error}");
 }
@@ -49,7 +49,7 @@ fn only_an_age_member_with_edited_recipients_is_reported() {
             team.changed_age_members(providers).expect("compared")
         })
     };
-    *lock(&checkout.kms.service) = "another server".to_owned();
+    *checkout.kms.service.lock() = "another server".to_owned();
     assert_eq!(problems(), [""; 0]);
     checkout.write("operators", BOB);
     let problems = problems();
