@@ -25,6 +25,26 @@ start_fixed_emulator() {
     export PATH=$TRANSCRIPT_DATA/kms:$PATH HTTPS_PROXY=$KMS_URL SSL_CERT_FILE=$KMS/ca.pem
 }
 
+# Serves Exoscale and Oracle at $SERVICES_URL, and exports their credentials. The emulator derives each
+# AES key from the key's name. It refuses to be a proxy, so a request for a vendor's host stops there.
+start_fixed_services() {
+    local services=$TRANSCRIPT_DATA/kms/services directory=$SERVERS/services
+    mkdir "$directory"
+    start_server services python3 -B "$services/server.py" @PORT@ "$directory"
+    export SERVICES_URL=http://127.0.0.1:$PORT HTTPS_PROXY=http://127.0.0.1:$PORT
+
+    unset "${!EXOSCALE_@}" "${!OCI_@}"
+    export EXOSCALE_API_KEY=deployer EXOSCALE_API_SECRET=secret-for-tests OCI_CONFIG_FILE=$directory/oracle
+    python3 -B "$services/account.py" >"$directory/oracle.pem"
+    cat >"$OCI_CONFIG_FILE" <<END
+[DEFAULT]
+tenancy=ocid1.tenancy.oc1..aaaaaaaatenancy
+user=ocid1.user.oc1..aaaaaaaauser
+fingerprint=3e:6b:53:95:ba:7e:25:4a:6f:df:0b:8f:c5:e1:ea:48
+key_file=$directory/oracle.pem
+END
+}
+
 # Prints one line per Redis key: its name and its value in base64.
 dump_redis() {
     redis-cli -u "$REDIS_URL" --scan | sort | while read -r name; do

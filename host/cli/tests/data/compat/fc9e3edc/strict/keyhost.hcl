@@ -1,0 +1,10 @@
+strict = true
+encryption {
+key_provider "age" "main" {
+recipients_file = "recipients.txt"
+refuse_reader_changes = true
+}
+method "aes_gcm" "main" { keys = key_provider.age.main }
+state { method = method.aes_gcm.main }
+plan { method = method.aes_gcm.main }
+}
