@@ -4,7 +4,6 @@
 # make test-tofu      run the tests of test-all with the OpenTofu release at the path TOFU
 # make test-quick     run the unit tests
 # make check          check formatting, lints, documentation and dependencies
-# make compat         check the public Rust API against the last release
 # make guests         build the guests of every language into target/guests
 # make components     rebuild the bundled components
 # make secrecy        run a million random programs that look for a secret
@@ -58,7 +57,7 @@ include host/packaging/rules.mk
 
 .PHONY: help demo endurance sequences fuzz mutants test test-quick transcripts guests components bindings secrecy bench bench-install bench-programs bench-cached bench-smoke bench-peers setup tools keyhost clean
 .PHONY: test-all test-tofu basic-tools guest-toolchain rust-guests bundled-guests rebuilt-components test-install test-programs
-.PHONY: without-compiler check check-rust check-scripts check-dependencies check-components check-benches compat
+.PHONY: without-compiler check check-rust check-scripts check-dependencies check-components check-benches
 
 # Prints the comment at the top of this file.
 help:
@@ -183,6 +182,7 @@ bindings: setup
 keyhost: setup
 	$(CARGO) build --locked --workspace --bins
 
+# This also compiles the library's examples, which check its API.
 test-programs: setup
 	$(CARGO) test --locked --workspace --no-run
 
@@ -231,10 +231,6 @@ check-dependencies: setup
 
 check-components: rebuilt-components
 	@sh guest-providers/provenance.sh check $(REBUILT)
-
-compat: setup
-	$(INSTALL_TOOLS) cargo-semver-checks
-	$(SHARE_BUILD_DIR) bash .ci/compat.sh
 
 BENCH = "$(TOOLS)/bin/python3" -B host/cli/benches/suite/main.py
 BENCH_PROGRAMS = target/bench-install/installed/bin

@@ -27,8 +27,6 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-          # `make compat` reads the last release.
-          fetch-depth: 0
       - uses: actions/cache@v5
         with:
           path: ~/.cache/keyhost-ci

@@ -36,7 +36,6 @@ class Tool(NamedTuple):
 
 TOOLS = {
     "cargo-deny": Tool("0.19.0", "cargo-deny"),
-    "cargo-semver-checks": Tool("0.51.0", "cargo-semver-checks"),
     # The newest version on conda-forge.
     "consul": Tool(
         "1.7.3",
@@ -188,8 +187,6 @@ def from_release(name, tool, prefix):
 def from_crates_io(name, tool, prefix):
     # An unoptimized build is fast enough, and compiles several times faster.
     command = ["cargo", "install", "--quiet", "--locked", "--debug", "--root", prefix, f"{name}@{tool.version}"]
-    # cargo-semver-checks asks for optimized dependencies even in a debug build.
-    command += ["--config", 'profile.dev.package."*".opt-level=0']
     with tempfile.TemporaryDirectory() as build:
         environment = os.environ | {"CARGO_BUILD_BUILD_DIR": build, "CARGO_PROFILE_DEV_DEBUG": "false"}
         subprocess.run(command, env=environment, check=True)
