@@ -55,7 +55,7 @@ OFFICIAL = $(patsubst %/Cargo.toml,%.wasm,$(filter-out sdk/% faulty/%,$(subst gu
 
 include host/packaging/rules.mk
 
-.PHONY: help demo endurance sequences fuzz mutants test test-quick transcripts guests components bindings secrecy bench bench-install bench-programs bench-cached bench-smoke bench-peers setup tools keyhost clean
+.PHONY: help demo endurance sequences fuzz mutants test test-quick transcripts guests components bindings secrecy bench bench-install bench-programs bench-smoke bench-peers setup tools keyhost clean
 .PHONY: test-all test-tofu basic-tools guest-toolchain rust-guests bundled-guests rebuilt-components test-install test-programs
 .PHONY: without-compiler check check-rust check-scripts check-dependencies check-components check-benches
 
@@ -244,9 +244,6 @@ bench-install: setup
 # RUN_OPTIONS=--section=plans measures one section of the page.
 bench-programs: bench-peers
 	$(BENCH) $(BENCH_PROGRAMS) target/archive/$(ARCHIVE)/bin $(GUESTS) $(PEERS) $(RUN_OPTIONS)
-
-# A deprecated name.
-bench-cached: bench-programs
 
 bench-smoke: bench-peers
 	$(BENCH) target/debug target/debug $(GUESTS) $(PEERS) --smoke $(RUN_OPTIONS)
