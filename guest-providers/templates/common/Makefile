@@ -8,7 +8,10 @@ NAME = {{name}}
 
 # The grants that `make test` needs: any of secrets, choose_keys and network.
 GRANTS ?=
-# The URL of a loopback server for HTTP requests. A helper or lease with examples needs none.
+# The command of a loopback server for HTTP requests, which prints its URL. The tests start and
+# stop it. A helper or lease with examples needs none.
+MOCK_SERVER ?=
+# The URL of a loopback server that is already running, to use instead.
 MOCK ?=
 # The component of an earlier release, whose data this one must still decrypt.
 AGAINST ?=

@@ -27,7 +27,7 @@ use keyhost_policy::kind::PluginKind;
 use crate::componentize::Wasi;
 use crate::contract::Kind;
 use crate::error::EXIT_CODES;
-use crate::project::{Language, ProjectName, bindings};
+use crate::project::{Language, ProjectName, Template, bindings};
 use values::{parse_bytes, parse_duration, parse_method, parse_old_method, parse_time_limit};
 
 pub(crate) use credentials::{Credentials, CredentialsCommand, Install};
@@ -566,9 +566,9 @@ pub(crate) struct New {
     /// The programming language
     #[arg(long, value_name = "LANGUAGE", required_unless_present = "refresh")]
     pub(crate) language: Option<Language>,
-    /// The kind of plugin; kms means the latest KMS interface
+    /// The kind of plugin
     #[arg(long, value_name = "KIND", default_value = "key-provider")]
-    pub(crate) kind: Kind,
+    pub(crate) kind: Template,
     /// The project's directory [default: NAME, or the current one with --refresh]
     #[arg(long, value_name = "DIRECTORY")]
     pub(crate) directory: Option<PathBuf>,

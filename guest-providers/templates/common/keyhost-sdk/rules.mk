@@ -13,8 +13,11 @@ INPUTS = keyhost-sdk/GENERATED.json $(wildcard $(shell find Makefile $(wildcard 
 
 TEST_OPTIONS = $(GRANTS:%=--grant %) $(MOCK:%=--mock %) $(AGAINST:%=--against %) $(CHECK:%=--suite %) $(REPORT)
 # A recipe that names MAKE itself would run even under `make -n`.
-RUN_SCRIPT = KEYHOST="$(KEYHOST)" MAKE="$(MAKE)" sh
-TEST = $(RUN_SCRIPT) keyhost-sdk/test.sh
+SCRIPT_VARIABLES = KEYHOST="$(KEYHOST)" MAKE="$(MAKE)"
+
+export MOCK_SERVER
+WITH_MOCK = $(if $(MOCK),,$(if $(MOCK_SERVER),sh keyhost-sdk/with-mock.sh))
+TEST = $(SCRIPT_VARIABLES) $(WITH_MOCK) sh keyhost-sdk/test.sh
 
 .PHONY: all test test-releases debug clean
 .DELETE_ON_ERROR:
@@ -26,10 +29,10 @@ test: $(COMPONENT)
 	@$(TEST) $(COMPONENT) $(DEBUG_COMPONENT) $(TEST_OPTIONS)
 
 test-releases: $(COMPONENT)
-	@$(RUN_SCRIPT) keyhost-sdk/test-releases.sh $(COMPONENT) $(SKIP_TAGS)
+	@$(SCRIPT_VARIABLES) sh keyhost-sdk/test-releases.sh $(COMPONENT) $(SKIP_TAGS)
 
 debug: $(DEBUG_COMPONENT) build/debug.compliance.toml
-	$(KEYHOST) --log debug compliance $< $(TEST_OPTIONS)
+	$(WITH_MOCK) $(KEYHOST) --log debug compliance $< $(TEST_OPTIONS)
 
 build/debug.compliance.toml: $(NAME).compliance.toml | build/.created
 	cp $< $@

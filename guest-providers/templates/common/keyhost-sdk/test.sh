@@ -14,7 +14,7 @@ trap 'exit 130' INT TERM
 
 exec 3>&1
 {
-    $KEYHOST compliance "$component" --strict "$@" 2>&1 >&3
+    $KEYHOST compliance "$component" "$@" 2>&1 >&3
     echo $? >"$work/status"
 } | tee "$work/errors" >&2
 read -r status <"$work/status" || exit

@@ -9,8 +9,7 @@ use anyhow::{Context, bail};
 use keyhost_secrets::message::message;
 
 use crate::cli::New;
-use crate::contract::Kind;
-use crate::project::{self, Language, ProjectName, sdk};
+use crate::project::{self, Language, ProjectName, Template, sdk};
 use crate::{files, stderr};
 
 pub(crate) fn run(command: &New) -> anyhow::Result<()> {
@@ -51,7 +50,7 @@ fn refresh(directory: &Path) -> anyhow::Result<()> {
 fn create(
     name: &ProjectName,
     language: Language,
-    kind: Kind,
+    template: Template,
     directory: Option<PathBuf>,
 ) -> anyhow::Result<()> {
     let directory = directory.unwrap_or_else(|| PathBuf::from(name.as_str()));
@@ -79,8 +78,8 @@ fn create(
         .tempdir_in(parent)
         .with_context(write_failed)?;
 
-    let sources = project::files(name, language, kind);
-    let prebuilt = project::prebuilt_files(language, kind)?;
+    let sources = project::files(name, language, template);
+    let prebuilt = project::prebuilt_files(language, template.kind())?;
     for (path, text) in sources.into_iter().chain(prebuilt) {
         write(&staging.path().join(path), &text).with_context(write_failed)?;
     }
@@ -96,8 +95,8 @@ fn create(
     let _ = staging.keep();
 
     files::print(format!(
-        "wrote {shown}: {article} {kind} in {language}\n\nREADME.md lists the requirements. To build {name}.wasm and run the compliance suite:\n    cd {shown}\n    make\n    make test\n",
-        article = kind.article(),
+        "wrote {shown}: {article} {template} in {language}\n\nREADME.md lists the requirements. To build {name}.wasm and run the compliance suite:\n    cd {shown}\n    make\n    make test\n",
+        article = template.kind().article(),
     ))
 }
 

@@ -30,7 +30,7 @@ struct Manifest {
 
 /// The files of the directory, including the manifest.
 pub(super) fn files(language: Language, kind: Kind) -> Files {
-    let mut files = super::templates(language, kind, DIRECTORY);
+    let mut files = super::templates(language, kind, kind.name(), DIRECTORY);
     if language == Language::Rust {
         add_rust_sources(&mut files);
     }

@@ -71,6 +71,8 @@ pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
         "keyhost new my-provider --language rust"),
     ("new", "Start a KMS component in Go",
         "keyhost new my-kms --language go --kind kms"),
+    ("new", "Start a provider that sends its own requests to a key service",
+        "keyhost new my-service --language python --kind key-service"),
     ("new", "Update a project after upgrading keyhost",
         "keyhost new --refresh"),
     ("pin", "Pin every component in the configuration",

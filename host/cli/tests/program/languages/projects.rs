@@ -10,7 +10,12 @@ use keyhost_test_support::{tool, tools};
 use super::support::{CACHE, GUESTS, KEYHOST, run};
 
 /// `crashes.md` builds and tests the KMS projects of every language but Go.
-const KINDS: [&str; 3] = ["key-provider", "credentials-helper", "ephemeral-resource"];
+const KINDS: [&str; 4] = [
+    "key-provider",
+    "key-service",
+    "credentials-helper",
+    "ephemeral-resource",
+];
 
 /// Creates an empty directory for one test.
 fn directory(name: &str) -> PathBuf {
