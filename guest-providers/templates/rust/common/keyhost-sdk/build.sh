@@ -54,6 +54,19 @@ fi
 # Remapping keeps local paths out of the component. The flags are a TOML array, because Cargo would
 # split an environment variable at each space in the path.
 cargo_home=$(printf '%s\n' "${CARGO_HOME:-$HOME/.cargo}" | sed 's/["\\]/\\&/g')
-flags="['-C', 'link-arg=-zstack-size=$stack', \"--remap-path-prefix=$cargo_home=cargo\"]"
+flags="'-C', 'link-arg=-zstack-size=$stack', \"--remap-path-prefix=$cargo_home=cargo\""
+
+# The linker keeps the backend of getrandom even if nothing calls it, and the component then imports
+# WASI. So only a project that depends on getrandom gets it. A KMS provider's SDK has no backend,
+# because its bytes would always be the same.
+features=
+if [ -f keyhost-sdk/src/random.rs ]; then
+    crates=$($cargo tree --target $target --edges normal,no-proc-macro --prefix none)
+    if printf '%s\n' "$crates" | grep -q '^getrandom '; then
+        features="--features keyhost-guest/getrandom,keyhost-guest/http"
+        flags="$flags, '--cfg', 'getrandom_backend=\"custom\"'"
+    fi
+fi
+
 # shellcheck disable=SC2086
-$cargo build --profile $profile --target $target --config "target.$target.rustflags = $flags" $build_std
+$cargo build --profile $profile --target $target --config "target.$target.rustflags = [$flags]" $features $build_std

@@ -9,8 +9,20 @@ $(COMPONENT): override PROFILE = release
 $(DEBUG_COMPONENT): override PROFILE = debug
 $(DEBUG_COMPONENT): | build/.created
 
+# In a shared build directory, reuse only the dependencies from crates.io.
+OUTDATE_SHARED_BUILD = [ "$$CARGO_BUILD_BUILD_DIR" = target ] || touch keyhost-sdk/src/lib.rs
+
 $(COMPONENT) $(DEBUG_COMPONENT): $(INPUTS) $(wildcard Cargo.*)
-	@# In a shared build directory, reuse only the dependencies from crates.io.
-	@[ "$$CARGO_BUILD_BUILD_DIR" = target ] || touch keyhost-sdk/src/lib.rs
+	@$(OUTDATE_SHARED_BUILD)
 	sh keyhost-sdk/build.sh $(PROFILE)
 	$(KEYHOST) componentize --output $@ $(CARGO_TARGET_DIR)/wasm32-unknown-unknown/$(PROFILE)/plugin.wasm
+
+# A project without unit tests need not compile natively.
+UNIT_TESTS = $(shell grep -rlE '^[[:space:]]*.\[.*test' $(wildcard src tests))
+test: $(if $(CHECK),,$(if $(UNIT_TESTS),rust-unit-tests))
+
+# Standard output is for the compliance report.
+.PHONY: rust-unit-tests
+rust-unit-tests:
+	@$(OUTDATE_SHARED_BUILD)
+	cargo test >&2

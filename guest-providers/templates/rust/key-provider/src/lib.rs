@@ -86,3 +86,15 @@ fn decode(text: &str) -> Result<Vec<u8>, Error> {
 static ALLOCATOR: keyhost_guest::CallAllocator = keyhost_guest::CallAllocator::new();
 
 export_key_provider!(Provider);
+
+#[cfg(test)]
+mod tests {
+    use super::decode;
+
+    #[test]
+    fn a_salt_has_one_length_and_one_encoding() {
+        assert_eq!(decode(&"ab".repeat(32)).ok(), Some(vec![0xab; 32]));
+        assert!(decode(&"ab".repeat(31)).is_err());
+        assert!(decode(&"AB".repeat(32)).is_err());
+    }
+}

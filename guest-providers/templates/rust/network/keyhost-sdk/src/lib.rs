@@ -1,0 +1,3 @@
+
+#[cfg(all(target_arch = "wasm32", feature = "getrandom"))]
+mod random;
