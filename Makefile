@@ -110,7 +110,7 @@ RUN_TESTS = CARGO="$(CARGO)" python3 host/test-support/run_tests.py $(addprefix 
 
 BASIC_TRANSCRIPTS = $(shell grep '[.]md$$' host/cli/tests/transcripts/make-test.txt)
 BASIC_SOURCES = $(addprefix host/cli/tests/transcripts/,$(addprefix */,$(BASIC_TRANSCRIPTS)) *.sh) \
-	$(addprefix host/cli/tests/,*.rs program secrecy terraform) host/terraform/tests host/keyhost/tests compliance/tests
+	$(addprefix host/cli/tests/,*.rs program secrecy terraform) host/terraform/tests host/keyhost/tests
 
 # On its own, `make test` builds only the faulty guests that its tests mention.
 ifeq ($(MAKECMDGOALS),test)
@@ -133,7 +133,7 @@ $(if $(TOFU),,$(error set TOFU to the path of a tofu program))
 endif
 
 # The unit tests, and the integration tests that need no guest, server or other program.
-QUICK_TESTS = callbacks component_editing distribution http_client refusals source
+QUICK_TESTS = callbacks component_editing distribution http_client source
 test-quick: setup
 	$(CARGO) test --locked --workspace --no-fail-fast --lib --bins $(addprefix --test ,$(QUICK_TESTS)) -- --quiet
 

@@ -7,10 +7,9 @@ pub(crate) mod http;
 use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 use toml::Spanned;
-use toml::de::{DeTable, Deserializer, ValueDeserializer};
 
 use crate::kms::Exchange;
 use crate::subject::{Keys, hexadecimal};
@@ -21,116 +20,126 @@ const MAXIMUM_EXAMPLES: usize = 256;
 /// A case file: `NAME.compliance.toml` beside `NAME.wasm`.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Cases {
+#[schemars(title = "Cases")]
+pub struct CaseFile {
     /// The version of this format: 1 or 2. Version 2 must declare what version 1 only gets notes about.
-    pub version: u32,
+    pub(crate) version: u32,
     /// Keys that references resolve to, by address such as
     /// `key_provider.test.a`.
     #[serde(default)]
-    pub keys: BTreeMap<String, Keys>,
+    pub(crate) keys: BTreeMap<String, Keys>,
     /// Blocks in HCL.
     #[serde(default)]
-    pub hcl: Vec<ParseCase>,
+    pub(crate) hcl: Vec<ParseCase>,
     /// Blocks in HCL's JSON syntax.
     #[serde(default)]
-    pub json: Vec<ParseCase>,
+    pub(crate) json: Vec<ParseCase>,
     /// Sets of attributes that the host can decode, each with the expected result of `check`.
     #[serde(default)]
-    pub config: Vec<ConfigCase>,
+    pub(crate) config: Vec<ConfigCase>,
     /// Stored metadata: absent, valid and invalid.
     #[serde(default)]
-    pub metadata: Vec<MetadataCase>,
+    pub(crate) metadata: Vec<MetadataCase>,
     /// The expected behavior of a key provider.
-    pub provide: Option<ProvideCase>,
+    pub(crate) provide: Option<ProvideCase>,
     /// The expected behavior of a credentials helper.
-    pub helper: Option<HelperCase>,
+    pub(crate) helper: Option<HelperCase>,
     /// The expected behavior of an ephemeral resource.
-    pub ephemeral: Option<EphemeralCase>,
+    pub(crate) ephemeral: Option<EphemeralCase>,
+    /// Example exchanges with the service of a KMS component.
+    #[serde(default, rename = "exchange")]
+    pub(crate) exchanges: Vec<Exchange>,
+    #[serde(default)]
+    pub(crate) declared: Declared,
+    /// Worked examples.
+    #[serde(default, rename = "example", deserialize_with = "located_examples")]
+    #[schemars(with = "Vec<Example>")]
+    pub(crate) examples: Vec<Example>,
 }
 
 /// A whole `key_provider "ID" "name" { … }`, `credentials_helper "ID" { … }` or
 /// `ephemeral_resource "ID" "name" { … }` block.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct ParseCase {
+pub(crate) struct ParseCase {
     /// The name of the case, shown in reports.
-    pub name: String,
+    pub(crate) name: String,
     /// The block.
-    pub text: String,
+    pub(crate) text: String,
     /// Whether the block decodes.
-    pub valid: bool,
+    pub(crate) valid: bool,
     /// Whether `check` accepts the block. Ignored if the block does not decode.
     #[serde(default)]
-    pub valid_build: bool,
+    pub(crate) valid_build: bool,
 }
 
 /// The attributes of a block.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct ConfigCase {
+pub(crate) struct ConfigCase {
     /// The name of the case, shown in reports.
-    pub name: String,
+    pub(crate) name: String,
     /// The attributes as in the JSON syntax, with references as strings.
     #[serde(default)]
-    pub attributes: BTreeMap<String, Value>,
+    pub(crate) attributes: BTreeMap<String, Value>,
     /// Whether `check` accepts the attributes.
-    pub valid_build: bool,
+    pub(crate) valid_build: bool,
 }
 
 /// Stored metadata.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct MetadataCase {
+pub(crate) struct MetadataCase {
     /// The name of the case, shown in reports.
-    pub name: String,
+    pub(crate) name: String,
     /// The block's attributes.
     #[serde(default)]
-    pub attributes: BTreeMap<String, Value>,
+    pub(crate) attributes: BTreeMap<String, Value>,
     /// The stored metadata as JSON. Omit it to request a new key.
-    pub metadata: Option<String>,
+    pub(crate) metadata: Option<String>,
     /// Whether the metadata is valid. Ignored if there is none.
     #[serde(default)]
-    pub valid: bool,
+    pub(crate) valid: bool,
     /// The expected decryption key in hexadecimal, if it is known.
     #[serde(default, deserialize_with = "hexadecimal")]
     #[schemars(with = "Option<String>")]
-    pub decryption_key: Option<Vec<u8>>,
+    pub(crate) decryption_key: Option<Vec<u8>>,
 }
 
 /// The expected behavior of a key provider.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct ProvideCase {
+pub(crate) struct ProvideCase {
     /// The block's attributes.
     #[serde(default)]
-    pub attributes: BTreeMap<String, Value>,
+    pub(crate) attributes: BTreeMap<String, Value>,
     /// The length of both keys in bytes.
-    pub key_length: usize,
+    pub(crate) key_length: usize,
     /// The expected encryption key in hexadecimal, for a deterministic provider.
     #[serde(default, deserialize_with = "hexadecimal")]
     #[schemars(with = "Option<String>")]
-    pub encryption_key: Option<Vec<u8>>,
+    pub(crate) encryption_key: Option<Vec<u8>>,
 }
 
 /// The expected behavior of a credentials helper.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct HelperCase {
+pub(crate) struct HelperCase {
     /// The block's attributes.
     #[serde(default)]
-    pub attributes: BTreeMap<String, Value>,
+    pub(crate) attributes: BTreeMap<String, Value>,
     /// Whether the helper rejects `store` and `forget`.
     #[serde(default)]
-    pub read_only: bool,
+    pub(crate) read_only: bool,
     /// The expected token source for each host.
     #[serde(default)]
-    pub answers: BTreeMap<String, Answer>,
+    pub(crate) answers: BTreeMap<String, Answer>,
 }
 
 /// The source of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub enum Answer {
+pub(crate) enum Answer {
     /// No token.
     Unknown,
     /// The token that a client stored.
@@ -143,7 +152,7 @@ pub enum Answer {
 
 impl Answer {
     /// The name of this variant in the WIT contract.
-    pub const fn name(self) -> &'static str {
+    pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Unknown => "unknown",
             Self::Stored => "stored",
@@ -156,40 +165,22 @@ impl Answer {
 /// The expected behavior of an ephemeral resource.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct EphemeralCase {
+pub(crate) struct EphemeralCase {
     /// The block's attributes.
     #[serde(default)]
-    pub attributes: BTreeMap<String, Value>,
+    pub(crate) attributes: BTreeMap<String, Value>,
     /// The maximum lifetime of a lease in seconds, including renewals. Omit it if there is no
     /// limit.
-    pub maximum_lifetime: Option<u64>,
+    pub(crate) maximum_lifetime: Option<u64>,
     /// The expected values of deterministic outputs.
     #[serde(default)]
-    pub values: BTreeMap<String, Value>,
+    pub(crate) values: BTreeMap<String, Value>,
 }
 
 /// The location and cause of an error in a case file.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct CaseError(String);
-
-/// A whole case file.
-#[derive(Clone, Debug, JsonSchema)]
-#[schemars(deny_unknown_fields, title = "Cases")]
-#[non_exhaustive]
-pub struct CaseFile {
-    /// The cases for every kind of component.
-    #[schemars(flatten)]
-    pub cases: Cases,
-    /// Example exchanges with the service of a KMS component.
-    #[schemars(default, rename = "exchange")]
-    pub exchanges: Vec<Exchange>,
-    #[schemars(default)]
-    pub(crate) declared: Declared,
-    /// Worked examples.
-    #[schemars(default, rename = "example")]
-    pub(crate) examples: Vec<Example>,
-}
 
 impl CaseFile {
     /// Reads a case file.
@@ -198,70 +189,45 @@ impl CaseFile {
     /// [`CaseError`] with line and column.
     pub fn parse(file: &str, text: &str) -> Result<Self, CaseError> {
         let source = Source { file, text };
-        let located = |error| source.toml_error(&error);
-
-        let mut table = DeTable::parse(text).map_err(located)?;
-        let exchanges = take(table.get_mut(), "exchange").map_err(located)?;
-        let examples = take(table.get_mut(), "example").map_err(located)?;
-        let declared_at = table
-            .get_ref()
-            .get("declared")
-            .map(|value| value.span().start);
-        let declared = take(table.get_mut(), "declared").map_err(located)?;
-        let cases = Cases::deserialize(Deserializer::from(table)).map_err(located)?;
-        let examples = validate_examples(examples, &cases, &source)?;
-
-        match (cases.version, declared_at) {
-            (1, Some(offset)) => Err(source.error(offset, "[declared] needs version = 2")),
-            (1 | 2, _) => Ok(Self {
-                cases,
-                exchanges,
-                declared,
-                examples,
-            }),
-            (other, _) => {
-                Err(source.error(0, &format!("unsupported version {other}; expected 1 or 2")))
-            }
-        }
-    }
-}
-
-/// Removes and decodes a section that [`Cases`] does not have.
-fn take<'a, T: Deserialize<'a> + Default>(
-    table: &mut DeTable<'a>,
-    name: &str,
-) -> Result<T, toml::de::Error> {
-    match table.remove(name) {
-        Some(section) => T::deserialize(ValueDeserializer::from(section)),
-        None => Ok(T::default()),
-    }
-}
-
-/// Validates the examples, and gives each its line.
-fn validate_examples(
-    written: Vec<Spanned<Example>>,
-    cases: &Cases,
-    source: &Source<'_>,
-) -> Result<Vec<Example>, CaseError> {
-    let mut examples = Vec::new();
-    for example in written {
-        let start = example.span().start;
-        if examples.len() == MAXIMUM_EXAMPLES {
+        let mut cases: Self = toml::from_str(text).map_err(|error| source.toml_error(&error))?;
+        if !matches!(cases.version, 1 | 2) {
+            let version = cases.version;
             return Err(source.error(
-                start,
-                &format!("a case file can have at most {MAXIMUM_EXAMPLES} examples"),
+                0,
+                &format!("unsupported version {version}; expected 1 or 2"),
             ));
         }
 
-        let mut example = example.into_inner();
-        example
-            .validate(cases)
-            .map_err(|problem| source.error(start, problem))?;
-        example.line = source.line(start);
-        examples.push(example);
+        if let Some(excess) = cases.examples.get(MAXIMUM_EXAMPLES) {
+            let problem = format!("a case file can have at most {MAXIMUM_EXAMPLES} examples");
+            return Err(source.error(excess.offset, &problem));
+        }
+        for example in &cases.examples {
+            example
+                .validate(&cases)
+                .map_err(|problem| source.error(example.offset, problem))?;
+        }
+        for example in &mut cases.examples {
+            example.line = source.line(example.offset);
+        }
+
+        Ok(cases)
     }
 
-    Ok(examples)
+    /// The schema of case files, as JSON Schema.
+    pub fn schema() -> Value {
+        schemars::schema_for!(Self).to_value()
+    }
+}
+
+/// Gives each example its offset.
+fn located_examples<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Example>, D::Error> {
+    let examples = Vec::<Spanned<Example>>::deserialize(deserializer)?;
+    let located = examples.into_iter().map(|example| Example {
+        offset: example.span().start,
+        ..example.into_inner()
+    });
+    Ok(located.collect())
 }
 
 /// The text of a case file, in which errors are located by byte offset.
@@ -297,19 +263,7 @@ impl Source<'_> {
     }
 }
 
-impl Cases {
-    /// Like [`CaseFile::parse`], but discards the examples, the KMS exchanges and the declarations.
-    pub fn parse(file: &str, text: &str) -> Result<Self, CaseError> {
-        Ok(CaseFile::parse(file, text)?.cases)
-    }
-
-    /// The schema of case files, as JSON Schema.
-    pub fn schema() -> Value {
-        schemars::schema_for!(CaseFile).to_value()
-    }
-}
-
-/// Behavior that is right for one component and a mistake in another. Needs `version = 2`.
+/// Behavior that is right for one component and a mistake in another.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Declared {
@@ -395,16 +349,12 @@ impl Declared {
 
 #[cfg(test)]
 mod tests {
-    use super::Cases;
+    use super::CaseFile;
 
     #[test]
     fn errors_have_a_line_and_a_column() {
         for (text, place) in [
             ("version = 3", "f:1:1: "),
-            (
-                "version = 1\n[declared]",
-                "f:2:1: [declared] needs version = 2",
-            ),
             ("version = 2\n[declared]\nselect_key = []", "f:3:1: "),
             ("version = 1\nhlc = []", "f:2:1: "),
             ("version = 1\n[provide]\nkey_length = \"x\"", "f:3:14: "),
@@ -414,7 +364,7 @@ mod tests {
             ),
             ("version = ", "f:1:11: "),
         ] {
-            let error = Cases::parse("f", text).expect_err(text).to_string();
+            let error = CaseFile::parse("f", text).expect_err(text).to_string();
             assert!(error.starts_with(place), "{error}");
         }
     }
@@ -436,18 +386,18 @@ mod tests {
             ("[[example.http]]\nstatus = 20", "f:5:10: invalid status"),
         ] {
             let text = format!("version = 2\n[helper]\n[[example]]\n{text}");
-            let actual = Cases::parse("f", &text).expect_err(&text).to_string();
+            let actual = CaseFile::parse("f", &text).expect_err(&text).to_string();
             assert!(actual.starts_with(error), "{actual}");
         }
         let many = "[[example]]\nfails = true\n".repeat(257);
-        let error =
-            Cases::parse("f", &format!("version = 1\n[ephemeral]\n{many}")).expect_err("too many");
+        let error = CaseFile::parse("f", &format!("version = 1\n[ephemeral]\n{many}"))
+            .expect_err("too many");
         assert!(error.to_string().starts_with("f:515:1: a case file can"));
     }
 
     #[test]
     fn the_schema_includes_every_table_of_a_case_file() {
-        let schema = Cases::schema().to_string();
+        let schema = CaseFile::schema().to_string();
         for name in [
             "keys",
             "exchange",

@@ -1,9 +1,10 @@
 //! Checks and their results.
 
+use keyhost_policy::kind::PluginKind;
+
 use crate::context::Context;
 use crate::skip::Skip;
-use crate::subject::{Failure, FailureKind, Kind};
-use crate::untrusted::shown;
+use crate::subject::{Failure, FailureKind};
 
 pub use crate::finding::Finding;
 
@@ -17,7 +18,7 @@ pub struct Check {
     /// Whether a finding is a failure rather than a warning.
     pub fails: bool,
     /// The kind of plugin that the check applies to, or `None` for all kinds.
-    pub kind: Option<Kind>,
+    pub kind: Option<PluginKind>,
     pub(crate) run: fn(&Context<'_>) -> CheckResult,
     pub(crate) requirement: Option<Requirement>,
     pub(crate) gap: Option<Gap>,
@@ -25,7 +26,8 @@ pub struct Check {
     pub(crate) tests_descriptor: bool,
     /// Whether its summary describes how a new key is made.
     pub(crate) shows_recipe: bool,
-    pub(crate) tests_component: bool,
+    /// Whether a component that loads can fail the check. If not, summaries do not count it as passed.
+    pub tests_component: bool,
 }
 
 /// What a check needs in order to appear in a report.
@@ -50,9 +52,6 @@ pub(crate) type CheckResult = Result<(Vec<Finding>, String), Skip>;
 
 /// How many findings of a check are reported, so that a report stays small enough to read.
 pub(crate) const MAXIMUM_FINDINGS: usize = 10;
-
-/// How [`Outcome::Skipped`], which has only a string, represents [`Skip::NotApplicable`].
-const NOT_APPLICABLE: &str = "not applicable: ";
 
 /// The result of a check that has nothing to test. Unlike other skips, it never fails a component.
 pub(crate) fn not_applicable(reason: &str) -> CheckResult {
@@ -130,7 +129,7 @@ impl Check {
     }
 
     /// Restricts the check to one kind of plugin.
-    pub(crate) const fn only(mut self, kind: Kind) -> Self {
+    pub(crate) const fn only(mut self, kind: PluginKind) -> Self {
         self.kind = Some(kind);
         self
     }
@@ -167,12 +166,6 @@ impl Check {
         self
     }
 
-    /// Whether a component that loads can fail the check. If not, summaries do not count it as passed.
-    #[doc(hidden)]
-    pub fn tests_component(&self) -> bool {
-        self.tests_component
-    }
-
     /// The suite that the check belongs to, as `--suite` names it.
     pub fn suite(&self) -> &'static str {
         self.id.split('/').next().unwrap_or(self.id)
@@ -187,15 +180,8 @@ pub struct Note {
     pub check: &'static str,
     /// One line of text.
     pub text: String,
-    pub(crate) repeats_selects_key: bool,
-}
-
-impl Note {
     /// Whether the note only illustrates an entry of [`Report::selects_key`](crate::Report::selects_key).
-    #[doc(hidden)]
-    pub fn repeats_selects_key(&self) -> bool {
-        self.repeats_selects_key
-    }
+    pub repeats_selects_key: bool,
 }
 
 /// The outcome of a check.
@@ -207,26 +193,10 @@ pub enum Outcome {
     Failed(Vec<Finding>),
     /// There are findings that are only warnings.
     Warned(Vec<Finding>),
-    /// The check could not run, or is [not applicable](Self::is_not_applicable). The string says
-    /// why.
+    /// The check applies, but could not run. The string says why.
     Skipped(String),
-}
-
-impl Outcome {
-    /// A reason may quote a component, so its text must not decide [`Self::is_not_applicable`].
-    pub(crate) fn skipped(skip: &Skip) -> Self {
-        let prefix = match skip {
-            Skip::NotApplicable(_) => NOT_APPLICABLE,
-            Skip::Blocked(reason) if shown(reason).starts_with(NOT_APPLICABLE) => "could not run: ",
-            Skip::Blocked(_) => "",
-        };
-        Self::Skipped(shown(&format!("{prefix}{}", skip.reason())))
-    }
-
-    /// Whether the check was skipped because it had nothing to test.
-    pub fn is_not_applicable(&self) -> bool {
-        matches!(self, Self::Skipped(reason) if reason.starts_with(NOT_APPLICABLE))
-    }
+    /// The check had nothing to test. The string says why.
+    NotApplicable(String),
 }
 
 /// A check and its outcome.
@@ -238,18 +208,4 @@ pub struct Judgement {
     pub outcome: Outcome,
     /// The duration in milliseconds.
     pub milliseconds: u64,
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{Outcome, Skip};
-
-    #[test]
-    fn the_text_of_a_reason_cannot_make_a_check_inapplicable() {
-        for reason in ["no lease", "not applicable: no lease"] {
-            let inapplicable = Skip::NotApplicable(reason.to_owned());
-            assert!(Outcome::skipped(&inapplicable).is_not_applicable());
-            assert!(!Outcome::skipped(&Skip::blocked(reason)).is_not_applicable());
-        }
-    }
 }

@@ -4,27 +4,26 @@
 //! `[helper]` or `[ephemeral]` section, depending on the component's kind. [`Context`] decodes the
 //! cases into [`Settings`] for the checks. If something that a check needs is missing, a method
 //! returns a [`Skip`], so that `?` skips the check with that reason.
-//!
-//! A component is *hosted* if [`Harness`](crate::Harness) has loaded it into keyhost's sandbox.
-//! Another host can test its own [`Subject`] through [`runner::run`](crate::runner::run), but
-//! without examples, declarations or generated blocks.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use keyhost_config::syntax::Syntax;
+use keyhost_policy::descriptor::Descriptor;
+use keyhost_policy::kind::PluginKind;
 use keyhost_policy::limits::{Limit, Limits};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use crate::case::example::Example;
-use crate::case::{CaseFile, Cases, Declaration, Declared, EphemeralCase, HelperCase, ProvideCase};
+use crate::case::{CaseFile, Declaration, Declared, EphemeralCase, HelperCase, ProvideCase};
 use crate::generator::{Probe, TrialBlock};
 use crate::hosted::HostedComponent;
 use crate::recorded::Recorded;
 use crate::service::Service;
 use crate::skip::Skip;
-use crate::subject::{Descriptor, Failure, FailureKind, Kind, Provided, Settings, Subject, Syntax};
+use crate::subject::{Failure, FailureKind, Provided, Settings};
 use crate::untrusted::shown;
 
 /// The maximum size of a block in a case file, in bytes. Case files are untrusted, and decoding can
@@ -38,23 +37,19 @@ const MAXIMUM_CASES: usize = 256;
 const MAXIMUM_TEXT: usize = 16 << 10;
 
 pub(crate) struct Context<'a> {
-    pub(crate) subject: &'a dyn Subject,
-    pub(crate) descriptor: Result<Descriptor, Failure>,
+    pub(crate) subject: &'a HostedComponent,
     pub(crate) options: Options,
     /// The release that the component is compared with.
     pub(crate) previous: Option<&'a Previous<'a>>,
     /// `None` if the component has no case file.
-    cases: Option<&'a Cases>,
+    cases: Option<&'a CaseFile>,
     /// The case file's `[declared]` section, which lists deliberate behaviour that looks like a
     /// mistake. `None` unless the file has version 2. The harness may also clear it.
     pub(crate) declared: Option<&'a Declared>,
     pub(crate) examples: &'a [Example],
-    /// The same component as `subject`, if it is hosted.
-    pub(crate) hosted: Option<&'a HostedComponent>,
-    /// Observes and varies the component's HTTP traffic. It sees none unless the component is
-    /// hosted.
+    /// Observes and varies the component's HTTP traffic.
     pub(crate) service: Arc<Service>,
-    /// Runs generated blocks. `None` if the component is not hosted, or has no valid descriptor.
+    /// Runs generated blocks. `None` if the component has no valid descriptor.
     probe: Option<Probe<'a>>,
     /// The costly results that one check computes and others reuse.
     pub(crate) recorded: Recorded,
@@ -99,42 +94,24 @@ impl Default for Options {
 
 impl<'a> Context<'a> {
     pub(crate) fn new(
-        subject: &'a dyn Subject,
-        cases: Option<&'a Cases>,
+        subject: &'a HostedComponent,
+        cases: Option<&'a CaseFile>,
         options: Options,
     ) -> Self {
         Self {
             subject,
-            descriptor: subject.describe(),
             options,
             previous: None,
             cases,
-            declared: None,
-            examples: &[],
-            hosted: None,
-            service: Arc::default(),
-            probe: None,
+            declared: cases
+                .filter(|cases| cases.version >= 2)
+                .map(|cases| &cases.declared),
+            examples: cases.map_or(&[], |cases| &cases.examples),
+            service: Arc::clone(&subject.service),
+            probe: Probe::new(subject, cases, options.seed, options.time),
             recorded: Recorded::default(),
             notes: Mutex::default(),
             started: Instant::now(),
-        }
-    }
-
-    pub(crate) fn hosted(
-        component: &'a HostedComponent,
-        file: Option<&'a CaseFile>,
-        options: Options,
-    ) -> Self {
-        let cases = file.map(|file| &file.cases);
-        Self {
-            declared: file
-                .filter(|file| file.cases.version >= 2)
-                .map(|file| &file.declared),
-            examples: file.map_or(&[], |file| &file.examples),
-            hosted: Some(component),
-            service: Arc::clone(&component.service),
-            probe: Probe::new(component, cases, options.seed, options.time),
-            ..Self::new(component, cases, options)
         }
     }
 
@@ -179,10 +156,7 @@ impl<'a> Context<'a> {
 
     /// Whether the component makes its own HTTP requests.
     pub(crate) fn uses_network(&self) -> bool {
-        self.subject
-            .imports()
-            .iter()
-            .any(|import| import.starts_with("wasi:http/"))
+        self.subject.uses_network()
     }
 
     /// Whether the `failure` of this thread's last call rejects its metadata. A provider may report
@@ -191,7 +165,7 @@ impl<'a> Context<'a> {
     pub(crate) fn rejects_metadata(&self, failure: &Failure) -> bool {
         match failure.kind {
             FailureKind::InvalidMetadata => true,
-            FailureKind::Failure => self.hosted.is_some_and(HostedComponent::was_rejected),
+            FailureKind::Failure => self.subject.was_rejected(),
             _ => false,
         }
     }
@@ -205,22 +179,19 @@ impl<'a> Context<'a> {
             text += &String::from_utf8_lossy(secret);
         }
 
-        let names_granted_host = self
-            .hosted
-            .iter()
-            .flat_map(|hosted| &hosted.component().grants().network)
-            .any(|host| text.contains(host));
+        let granted = &self.subject.component().grants().network;
+        let names_granted_host = granted.iter().any(|host| text.contains(host));
         names_granted_host || (self.service.is_simulated() && text.contains(&self.service.url))
     }
 
-    pub(crate) fn cases(&self) -> Result<&'a Cases, Skip> {
+    pub(crate) fn cases(&self) -> Result<&'a CaseFile, Skip> {
         self.cases
             .ok_or_else(|| Skip::blocked("there is no case file"))
     }
 
     pub(crate) fn descriptor(&self) -> Result<&Descriptor, Skip> {
-        self.descriptor
-            .as_ref()
+        self.subject
+            .descriptor()
             .map_err(|_| Skip::blocked("the component returned no descriptor"))
     }
 
@@ -243,11 +214,11 @@ impl<'a> Context<'a> {
         &self,
         attributes: &BTreeMap<String, Value>,
     ) -> Result<Settings, Failure> {
-        let id = &self.descriptor.as_ref().map_err(Clone::clone)?.id;
+        let id = &self.subject.descriptor()?.id;
         let block = match self.subject.kind() {
-            Kind::KeyProvider => json!({ "key_provider": { id: { "test": attributes } } }),
-            Kind::CredentialsHelper => json!({ "credentials_helper": { id: attributes } }),
-            Kind::EphemeralResource => {
+            PluginKind::KeyProvider => json!({ "key_provider": { id: { "test": attributes } } }),
+            PluginKind::CredentialsHelper => json!({ "credentials_helper": { id: attributes } }),
+            PluginKind::EphemeralResource => {
                 json!({ "ephemeral_resource": { id: { "test": attributes } } })
             }
         };
@@ -355,18 +326,18 @@ impl<'a> Context<'a> {
     /// The block of `[provide]`, `[helper]` or `[ephemeral]`.
     pub(crate) fn main_block(&self) -> Result<Settings, Skip> {
         match self.subject.kind() {
-            Kind::KeyProvider => self.provide_case().map(|(_, settings)| settings),
-            Kind::CredentialsHelper => self.helper_case().map(|(_, settings)| settings),
-            Kind::EphemeralResource => self.ephemeral_case().map(|(_, settings)| settings),
+            PluginKind::KeyProvider => self.provide_case().map(|(_, settings)| settings),
+            PluginKind::CredentialsHelper => self.helper_case().map(|(_, settings)| settings),
+            PluginKind::EphemeralResource => self.ephemeral_case().map(|(_, settings)| settings),
         }
     }
 
     /// The main block, with the attributes of an example.
     pub(crate) fn example_block(&self, example: &Example) -> Result<Settings, Failure> {
         let main = self.cases.and_then(|cases| match self.subject.kind() {
-            Kind::KeyProvider => Some(&cases.provide.as_ref()?.attributes),
-            Kind::CredentialsHelper => Some(&cases.helper.as_ref()?.attributes),
-            Kind::EphemeralResource => Some(&cases.ephemeral.as_ref()?.attributes),
+            PluginKind::KeyProvider => Some(&cases.provide.as_ref()?.attributes),
+            PluginKind::CredentialsHelper => Some(&cases.helper.as_ref()?.attributes),
+            PluginKind::EphemeralResource => Some(&cases.ephemeral.as_ref()?.attributes),
         });
 
         let mut attributes = main.cloned().unwrap_or_default();
@@ -398,10 +369,6 @@ impl<'a> Context<'a> {
             .chain(self.example_blocks())
             .filter_map(|settings| Some(TrialBlock::of(&settings, self.probe()?.descriptor)))
             .collect()
-    }
-
-    pub(crate) fn has_own_sandbox(&self) -> bool {
-        self.hosted.is_some()
     }
 
     pub(crate) fn probe(&self) -> Option<&Probe<'a>> {

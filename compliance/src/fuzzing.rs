@@ -19,7 +19,7 @@ pub fn case_file(text: &str) {
         return;
     };
 
-    for case in file.cases.metadata.iter().take(CASES) {
+    for case in file.metadata.iter().take(CASES) {
         let metadata = case.metadata.as_deref().unwrap_or_default();
         shape(metadata, true);
         inner_variants(metadata).take(100).for_each(drop);

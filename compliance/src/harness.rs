@@ -27,7 +27,7 @@ use crate::context::{Context, Options, Previous};
 use crate::finding::limit_advice;
 use crate::hosted::HostedComponent;
 use crate::mock::{self, Mock};
-use crate::report::{Report, Responses, Verdict};
+use crate::report::{Report, Responses};
 use crate::runner;
 use crate::suites::properties::attributes_that_select_the_key;
 use crate::suites::upgrade;
@@ -184,15 +184,12 @@ impl Harness {
 
     /// Runs the checks on a file that must match `pin`, and that the report calls `name`.
     fn test_as(&self, path: &Path, name: String, pin: Option<Digest>) -> Report {
-        let mut report = Report::new(Verdict {
-            component: name,
-            cases: self.cases.as_ref().map(|cases| cases.name.clone()),
-            result: Ok(Vec::new()),
-        });
+        let mut report = Report::new(name);
+        report.cases = self.cases.as_ref().map(|cases| cases.name.clone());
 
         let result = outside_tokio(|| self.run(path, pin, &mut report));
         if let Err(reason) = result.map_err(Message::new).flatten() {
-            report.verdict.result = Err(reason.sanitized_line());
+            report.result = Err(reason.sanitized_line());
         }
 
         report
@@ -219,7 +216,7 @@ impl Harness {
     fn describe_component(&self, component: &HostedComponent, report: &mut Report) {
         report.sha256 = Some(component.digest().to_string());
 
-        if component.service.is_simulated() || component.hosted_kms().is_some() {
+        if component.service.is_simulated() || component.kms().is_some() {
             report.responses = Some(Responses::Examples);
         } else if component.uses_network() {
             match self.mock {
@@ -245,17 +242,15 @@ impl Harness {
             context.declared = None;
         }
 
-        let (judgements, notes) = runner::run_in(&context, &self.checks);
+        let (judgements, notes) = runner::run(&context, &self.checks);
 
-        report.crash = first_crash(&release.component, &report.verdict.component, &judgements);
-        report.verdict.result = Ok(judgements);
+        report.crash = first_crash(&release.component, &report.component, &judgements);
+        report.result = Ok(judgements);
         if self.allows_gaps {
             let ignores_required = &context.recorded.ignores_required_attribute;
-            report
-                .verdict
-                .allow_gaps(ignores_required.load(Ordering::Relaxed));
+            report.allow_gaps(ignores_required.load(Ordering::Relaxed));
         }
-        report.notes = [notes, report.verdict.notes_about_skips()].concat();
+        report.notes = [notes, report.notes_about_skips()].concat();
         report.selects_key = attributes_that_select_the_key(&context);
     }
 
@@ -405,7 +400,7 @@ fn first_crash(
                 .iter()
                 .find_map(|finding| describe(&finding.actual)),
             Outcome::Skipped(reason) => describe(reason),
-            Outcome::Passed(_) => None,
+            Outcome::Passed(_) | Outcome::NotApplicable(_) => None,
         }
     })
 }
@@ -460,7 +455,7 @@ struct LoadedRelease {
 
 impl LoadedRelease {
     fn context(&self, options: Options) -> Context<'_> {
-        Context::hosted(&self.component, self.cases.as_ref(), options)
+        Context::new(&self.component, self.cases.as_ref(), options)
     }
 }
 

@@ -1,8 +1,8 @@
-//! Implements [`Subject`], the suite's interface to a component, with keyhost's sandbox.
+//! Runs the component under test in keyhost's sandbox.
 //!
-//! Most of this file converts between the suite's public types and the host's, which are imported
-//! as `Host…`. Unlike in production, redaction is off, because the checks must see what a component
-//! leaks. All secrets are made up.
+//! Each call uses a fresh instance. A [`Failure`] is either the component's own error or the reason
+//! why it did not respond. Unlike in production, redaction is off, because the checks must see what
+//! a component leaks. All secrets are made up.
 //!
 //! Calls go through [`call`], which first clears this thread's record of the last one: its log, the
 //! secrets that it saw, and whether its request was rejected. A check must therefore read those on
@@ -24,8 +24,8 @@ use keyhost_config::Config;
 use keyhost_config::decode::{Decoded, KeySource};
 use keyhost_config::inputs::Inputs;
 use keyhost_config::source::{ConfigError, Source};
-use keyhost_config::syntax::Syntax as HostSyntax;
-use keyhost_policy::descriptor::{AttributeType, Descriptor as HostDescriptor};
+use keyhost_config::syntax::Syntax;
+use keyhost_policy::descriptor::Descriptor;
 use keyhost_policy::host_name::HostName;
 use keyhost_policy::kind::PluginKind;
 use keyhost_policy::log::LogSink;
@@ -33,7 +33,7 @@ use keyhost_sandbox::component::cache::Cache;
 use keyhost_sandbox::component::{Refused, Request};
 use keyhost_sandbox::engine::Engine;
 use keyhost_sandbox::plugins::component::Component;
-use keyhost_sandbox::plugins::credentials_helper::{Answer, Change as HostChange};
+use keyhost_sandbox::plugins::credentials_helper::{Answer, Change};
 use keyhost_secrets::crypto::kdf::Kdf;
 use keyhost_secrets::crypto::random;
 use keyhost_secrets::secret::{KeyPair, Secret};
@@ -45,16 +45,12 @@ use crate::crashes::Crashes;
 use crate::kms::Exchange;
 use crate::mock::Mock;
 use crate::service::{Service, take_visible_secrets};
-use crate::subject::{
-    Change, Decision, Descriptor, Ephemeral, Failure, FailureKind, Keys, Kind, Kms, KmsFailure,
-    Provided, Settings, Subject, Syntax,
-};
+use crate::subject::{Decision, Failure, FailureKind, Keys, Provided, Settings};
 use calls::{ThreadLog, WAS_REJECTED, call, failed};
-use ephemeral::HostedEphemeral;
 
 pub(crate) use calls::take_log;
-pub(crate) use ephemeral::{records, temporary_bucket};
-pub(crate) use kms::HostedKms;
+pub(crate) use ephemeral::{HostedEphemeral, Opened, records, temporary_bucket};
+pub(crate) use kms::{HostedKms, KmsFailure};
 
 /// A component under test.
 pub(crate) struct HostedComponent {
@@ -64,7 +60,7 @@ pub(crate) struct HostedComponent {
     /// checks. `provide` must not use it, because a check requires new keys to differ.
     seeded: Component,
     /// The component's descriptor, which is used to decode configurations.
-    descriptor: Result<HostDescriptor, Failure>,
+    descriptor: Result<Descriptor, Failure>,
     /// A cache of recently derived keys, which all checks of the component share.
     derived: DerivedKeys,
     /// Set by [`Self::with_exchanges`]. It then handles `build`, `decide` and `provide`.
@@ -118,10 +114,6 @@ impl HostedComponent {
         &self.component
     }
 
-    pub(crate) fn hosted_kms(&self) -> Option<&HostedKms> {
-        self.kms.as_ref()
-    }
-
     pub(crate) fn digest(&self) -> Digest {
         self.component.contents().digest
     }
@@ -146,11 +138,11 @@ impl HostedComponent {
         self.component.contents().interface.imports_network()
     }
 
-    pub(crate) fn descriptor(&self) -> Result<&HostDescriptor, Failure> {
+    pub(crate) fn descriptor(&self) -> Result<&Descriptor, Failure> {
         self.descriptor.as_ref().map_err(Clone::clone)
     }
 
-    /// Like [`Subject::answer`], but with real random bytes, and with the token if the helper
+    /// Like [`Self::answer`], but with real random bytes, and with the token if the helper
     /// fetched it.
     pub(crate) fn token(
         &self,
@@ -203,50 +195,33 @@ impl HostedComponent {
     fn seeded(&self) -> Result<LoneComponent<'_>, Failure> {
         Ok(LoneComponent::new(&self.seeded, self.descriptor()?))
     }
-}
 
-impl Subject for HostedComponent {
-    fn kind(&self) -> Kind {
-        match self.component.kind() {
-            PluginKind::KeyProvider => Kind::KeyProvider,
-            PluginKind::CredentialsHelper => Kind::CredentialsHelper,
-            PluginKind::EphemeralResource => Kind::EphemeralResource,
-        }
+    pub(crate) fn kind(&self) -> PluginKind {
+        self.component.kind()
     }
 
-    fn imports(&self) -> &[String] {
+    pub(crate) fn imports(&self) -> &[String] {
         &self.component.contents().interface.imports
     }
 
-    fn log(&self) -> Vec<String> {
+    /// The log messages of this thread's last call, unredacted.
+    pub(crate) fn log(&self) -> Vec<String> {
         take_log()
     }
 
-    fn visible_secrets(&self) -> Vec<Vec<u8>> {
+    /// The secrets whose bytes the component saw in this thread's last call: those that it read or
+    /// created through the `secrets` interface.
+    pub(crate) fn visible_secrets(&self) -> Vec<Vec<u8>> {
         take_visible_secrets()
     }
 
-    fn successful_requests(&self) -> u64 {
+    /// How many of the component's own HTTP requests have had a 2xx response so far.
+    pub(crate) fn successful_requests(&self) -> u64 {
         self.service.successes()
     }
 
-    fn describe(&self) -> Result<Descriptor, Failure> {
-        let descriptor = self.descriptor()?;
-        Ok(Descriptor {
-            id: descriptor.id.clone(),
-            version: descriptor.version.clone(),
-            attributes: descriptor.attributes.len(),
-            // A boolean or a reference has no invalid value that a case could show.
-            takes_values: descriptor
-                .attributes
-                .iter()
-                .map(|attribute| attribute.kind)
-                .any(|kind| !matches!(kind, AttributeType::KeyProvider | AttributeType::Bool)),
-            breach: descriptor.check().err().map(|breach| breach.to_string()),
-        })
-    }
-
-    fn decode(
+    /// Decodes the block that configures the component. References resolve to `keys`, by address.
+    pub(crate) fn decode(
         &self,
         syntax: Syntax,
         text: &str,
@@ -261,11 +236,12 @@ impl Subject for HostedComponent {
         )
     }
 
-    fn kms(&self) -> Option<&dyn Kms> {
-        self.kms.as_ref().map(|kms| kms as &dyn Kms)
+    pub(crate) fn kms(&self) -> Option<&HostedKms> {
+        self.kms.as_ref()
     }
 
-    fn build(&self, settings: &Settings) -> Result<(), Failure> {
+    /// Asks the component whether it accepts a block.
+    pub(crate) fn build(&self, settings: &Settings) -> Result<(), Failure> {
         if let Some(kms) = &self.kms {
             return kms
                 .configure_unrestricted(settings)
@@ -277,7 +253,12 @@ impl Subject for HostedComponent {
         call(|| lone.check(&host_settings(settings)))
     }
 
-    fn decide(&self, settings: &Settings, metadata: Option<&str>) -> Result<Decision, Failure> {
+    /// Asks a key provider how a key is derived. Every call gets the same random bytes.
+    pub(crate) fn decide(
+        &self,
+        settings: &Settings,
+        metadata: Option<&str>,
+    ) -> Result<Decision, Failure> {
         if let Some(kms) = &self.kms {
             return kms
                 .decide(settings, metadata)
@@ -288,7 +269,13 @@ impl Subject for HostedComponent {
             .map(decision)
     }
 
-    fn provide(&self, settings: &Settings, metadata: Option<&str>) -> Result<Provided, Failure> {
+    /// Asks a key provider for a new key or, with `metadata`, for the key that the metadata
+    /// describes.
+    pub(crate) fn provide(
+        &self,
+        settings: &Settings,
+        metadata: Option<&str>,
+    ) -> Result<Provided, Failure> {
         if let Some(kms) = &self.kms {
             return kms
                 .provide(settings, metadata)
@@ -306,28 +293,34 @@ impl Subject for HostedComponent {
         })
     }
 
-    fn answer(&self, settings: &Settings, host: &str) -> Result<String, Failure> {
+    /// Asks a credentials helper where the token for a host comes from: `stored`, `configured`,
+    /// `fetched` or `unknown`.
+    pub(crate) fn answer(&self, settings: &Settings, host: &str) -> Result<String, Failure> {
         let lone = self.seeded()?;
         let host = host_name(host)?;
         let answer = call(|| lone.get(&host_settings(settings), &host))?;
         Ok(source_name(answer))
     }
 
-    fn allows(&self, settings: &Settings, host: &str, change: Change) -> Result<(), Failure> {
+    /// Asks a credentials helper whether a client may store or forget a token.
+    pub(crate) fn allows(
+        &self,
+        settings: &Settings,
+        host: &str,
+        change: Change,
+    ) -> Result<(), Failure> {
         let lone = self.unseeded()?;
         let host = host_name(host)?;
-        let change = match change {
-            Change::Store => HostChange::Store,
-            Change::Forget => HostChange::Forget,
-        };
         call(|| lone.allows(&host_settings(settings), &host, change))
     }
 
-    fn ephemeral<'a>(
-        &'a self,
+    /// Configures an ephemeral resource, with its own empty store and a stopped clock. If
+    /// `is_seeded`, every call gets the same public random bytes.
+    pub(crate) fn ephemeral(
+        &self,
         settings: &Settings,
         is_seeded: bool,
-    ) -> Result<Box<dyn Ephemeral + 'a>, Failure> {
+    ) -> Result<HostedEphemeral<'_>, Failure> {
         let component = if is_seeded {
             &self.seeded
         } else {
@@ -336,8 +329,7 @@ impl Subject for HostedComponent {
 
         let settings = host_settings(settings);
         let service = Arc::clone(&self.service);
-        let resource = HostedEphemeral::new(component, self.descriptor()?, settings, service)?;
-        Ok(Box::new(resource))
+        HostedEphemeral::new(component, self.descriptor()?, settings, service)
     }
 }
 
@@ -379,7 +371,7 @@ fn decision(provided: HostProvided) -> Decision {
 /// Decodes a block. References to other key providers resolve to the case file's `keys`.
 fn decode(
     kind: PluginKind,
-    descriptor: &HostDescriptor,
+    descriptor: &Descriptor,
     syntax: Syntax,
     block: &str,
     keys: &BTreeMap<String, Keys>,
@@ -432,11 +424,6 @@ fn parse_config(kind: PluginKind, syntax: Syntax, block: &str) -> Result<Config,
         _ => block.to_owned(),
     };
 
-    let syntax = match syntax {
-        Syntax::Hcl => HostSyntax::Hcl,
-        Syntax::Json => HostSyntax::Json,
-    };
-
     // A case file is untrusted. A foreign configuration may hold only plugin blocks, without
     // functions or loops, so it cannot run programs or read files.
     let inputs = Inputs {
@@ -451,7 +438,7 @@ fn parse_config(kind: PluginKind, syntax: Syntax, block: &str) -> Result<Config,
 const SOURCE_NAME: &str = "case";
 
 /// An error in a case's block without its position and excerpt, or `None` if it has no position.
-/// This edits text, because the public [`Failure`] holds only the rendered error.
+/// This edits text, because a [`Failure`] holds only the rendered error.
 pub(crate) fn without_position(failure: &Failure) -> Option<String> {
     let located = failure.message.strip_prefix(&format!("{SOURCE_NAME}:"))?;
     let (_position, cause) = located.split_once(": ")?;
@@ -465,7 +452,7 @@ pub(crate) fn without_position(failure: &Failure) -> Option<String> {
 fn decode_block(
     config: &Config,
     kind: PluginKind,
-    descriptor: &HostDescriptor,
+    descriptor: &Descriptor,
 ) -> Result<Decoded, ConfigError> {
     let id = &descriptor.id;
     let block = kind.block();

@@ -27,23 +27,12 @@ const EXAMPLE_KEY: &str = "ZXhhbXBsZSBrZXkgb2YgMjQgYnl0ZXMu";
 const MAXIMUM_REPLACEMENTS: usize = 8;
 
 /// Maps a URL and a request body to a status and a response body.
-pub type Server<'a> = &'a dyn Fn(&str, &[u8]) -> Result<(u16, Vec<u8>), String>;
-
-/// The parts of an unwrap request that come from stored metadata, as
-/// [`Kms::stored_parts`](crate::subject::Kms::stored_parts) returns them.
-#[doc(hidden)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StoredParts {
-    /// The names and values of fields in the body, such as the ciphertext.
-    pub fields: Vec<(String, String)>,
-    /// The key version in the URL.
-    pub version: Option<String>,
-}
+pub(crate) type Server<'a> = &'a dyn Fn(&str, &[u8]) -> Result<(u16, Vec<u8>), String>;
 
 /// An example request to a KMS, and its successful response.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Exchange {
+pub(crate) struct Exchange {
     /// The URL of the request.
     pub(crate) url: String,
     /// The request body, a JSON object. The string `"$KEY"` matches the data key.
@@ -178,14 +167,14 @@ fn field_names(request: &Map<String, Value>) -> Vec<String> {
 /// A fake KMS that answers only the example requests, and remembers the plaintext data key of the
 /// last wrap request.
 #[derive(Debug)]
-pub struct Replay {
+pub(crate) struct Replay {
     pub(crate) exchanges: Vec<Exchange>,
     key: Mutex<String>,
 }
 
 impl Replay {
     /// Creates a service from the exchanges of a case file.
-    pub fn new(exchanges: Vec<Exchange>) -> Self {
+    pub(crate) fn new(exchanges: Vec<Exchange>) -> Self {
         Self {
             exchanges,
             key: Mutex::new(EXAMPLE_KEY.to_owned()),
@@ -193,7 +182,7 @@ impl Replay {
     }
 
     /// Responds to a request, as a [`Server`].
-    pub fn respond(&self, url: &str, body: &[u8]) -> Result<(u16, Vec<u8>), String> {
+    pub(crate) fn respond(&self, url: &str, body: &[u8]) -> Result<(u16, Vec<u8>), String> {
         let request: Map<_, _> = serde_json::from_slice(body).map_err(|error| error.to_string())?;
         let Some(exchange) = self
             .exchanges

@@ -28,11 +28,6 @@ pub struct Mock {
 pub struct InvalidMock;
 
 impl Mock {
-    /// The only address that components may reach.
-    pub fn address(&self) -> SocketAddrV4 {
-        self.address
-    }
-
     /// The address as a `network` grant names it.
     pub(crate) fn host(&self) -> String {
         let address = self.address.to_string();

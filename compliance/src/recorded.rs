@@ -13,12 +13,14 @@ use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
 
 use keyhost_sandbox::observer::Outage;
+use keyhost_sandbox::plugins::ephemeral_resource::Lease;
 
 use crate::finding::Finding;
 use crate::generator::Exploration;
+use crate::hosted::{HostedEphemeral, Opened};
 use crate::service::Traffic;
 use crate::skip::Skip;
-use crate::subject::{Ephemeral, Failure, Lease, Opened, Settings};
+use crate::subject::{Failure, Settings};
 
 /// The first check that needs a result computes it, so the checks can run in any order. A [`Skip`]
 /// skips every check that needs that result.
@@ -205,13 +207,12 @@ pub(crate) struct Term {
 }
 
 impl Term {
-    /// `lease` must be the result of the resource's last call, because a [`Lease`] lacks its end
-    /// time, and the resource remembers only the last one.
-    pub(crate) fn of(resource: &dyn Ephemeral, lease: &Lease) -> Self {
+    /// `lease` is the result of the call that the resource has just returned from.
+    pub(crate) fn of(resource: &HostedEphemeral<'_>, lease: &Lease) -> Self {
         Self {
             now: resource.now(),
             renew_at: lease.renew_at,
-            ends_at: resource.ends_at(),
+            ends_at: lease.ends_at,
         }
     }
 }

@@ -1,11 +1,9 @@
 //! The results of a run, and the rule by which a component passes. Each submodule writes one
 //! format.
 //!
-//! A [`Report`] holds a component's [`Verdict`], which has a [`Judgement`] for each check. Checks
-//! are grouped into *suites* by the first part of their IDs. A check that did not run is either
-//! *not applicable*, because it had nothing to test, or *skipped*, because something that it needs
-//! was missing. Both are an [`Outcome::Skipped`], and [`Outcome::is_not_applicable`] tells them
-//! apart.
+//! A [`Report`] has a [`Judgement`] for each check of a component. Checks are grouped into *suites*
+//! by the first part of their IDs. A check that did not run is either *not applicable*, because it
+//! had nothing to test, or *skipped*, because something that it needs was missing.
 //!
 //! A component passes if no check failed, and no suite went untested because its checks were
 //! skipped.
@@ -28,10 +26,16 @@ use crate::suites;
 /// The result of [`Harness::test`](crate::Harness::test). It displays as the text report.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-#[must_use = "call `assert_passed`, or read the verdict"]
+#[must_use = "call `assert_passed`, or `passed`"]
 pub struct Report {
-    /// The outcome of each check.
-    pub verdict: Verdict,
+    /// The component's file, or its block.
+    pub component: String,
+    /// The path of the case file, if it is not the default one beside the component.
+    pub cases: Option<String>,
+    /// The results of the checks, or why the component could not be loaded.
+    pub result: Result<Vec<Judgement>, String>,
+    /// Flags to add to each command that reruns a check.
+    pub rerun_flags: Vec<String>,
     /// What the checks observed or left out. Notes never fail a component.
     pub notes: Vec<Note>,
     /// The attributes of a key provider whose change makes existing data unreadable.
@@ -69,9 +73,12 @@ pub(crate) struct ReportedBlock {
 }
 
 impl Report {
-    pub(crate) fn new(verdict: Verdict) -> Self {
+    pub(crate) fn new(component: String) -> Self {
         Self {
-            verdict,
+            component,
+            cases: None,
+            result: Ok(Vec::new()),
+            rerun_flags: Vec::new(),
             notes: Vec::new(),
             selects_key: Vec::new(),
             sha256: None,
@@ -84,7 +91,6 @@ impl Report {
     }
 
     /// The names of the grants that a `component` block gave, or `None` if a file was tested.
-    #[doc(hidden)]
     pub fn block_grants(&self) -> Option<&[&'static str]> {
         Some(&self.block.as_ref()?.grants)
     }
@@ -96,60 +102,11 @@ impl Report {
     #[track_caller]
     pub fn assert_passed(&self) {
         assert!(
-            self.verdict.passed(true),
+            self.passed(true),
             "the component did not pass the compliance suite\n\n{self}"
         );
     }
-}
 
-impl fmt::Display for Report {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let details = Details::of(std::slice::from_ref(self));
-        let verdicts = std::slice::from_ref(&self.verdict);
-        // The report is strict, to agree with `assert_passed`.
-        let strict = true;
-        let coloured = false;
-        formatter.write_str(&text::render_with(verdicts, strict, coloured, &details))?;
-
-        if let Some(crash) = &self.crash {
-            writeln!(formatter, "\n{crash}")?;
-        }
-        Ok(())
-    }
-}
-
-/// The source of the responses that a component got.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Responses {
-    /// Only the case file, which the component's author wrote.
-    Examples,
-    /// A server, for every check but `examples/results`.
-    Mock,
-}
-
-impl Responses {
-    /// The name in reports.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Examples => "examples",
-            Self::Mock => "mock",
-        }
-    }
-}
-
-/// A component and its results.
-#[derive(Clone, Debug)]
-pub struct Verdict {
-    /// The component's file.
-    pub component: String,
-    /// The path of the case file, if it is not the default one beside the component.
-    pub cases: Option<String>,
-    /// The results of the checks, or why the component could not be loaded.
-    pub result: Result<Vec<Judgement>, String>,
-}
-
-impl Verdict {
     /// Whether the component passes. With `strict`, warnings count as failures.
     pub fn passed(&self, strict: bool) -> bool {
         let Ok(judgements) = &self.result else {
@@ -167,7 +124,6 @@ impl Verdict {
     }
 
     /// The IDs of the checks that failed. With `strict`, warnings count as failures.
-    #[doc(hidden)]
     pub fn failed_checks(&self, strict: bool) -> Vec<&'static str> {
         self.judgements()
             .filter(|judgement| match judgement.outcome {
@@ -181,7 +137,6 @@ impl Verdict {
 
     /// The steps by which a key provider makes a new key, in words. They are for the block in the
     /// case file's `[provide]` section. `None` unless the host accepted that key.
-    #[doc(hidden)]
     pub fn recipe(&self) -> Option<&str> {
         let judgement = self
             .judgements()
@@ -229,7 +184,7 @@ impl Verdict {
 
         self.judgements()
             .filter_map(|Judgement { check, outcome, .. }| match outcome {
-                Outcome::Skipped(reason) if !outcome.is_not_applicable() => Some(Note {
+                Outcome::Skipped(reason) => Some(Note {
                     check: check.id,
                     text: format!("not covered: {reason}"),
                     repeats_selects_key: false,
@@ -242,16 +197,15 @@ impl Verdict {
     /// The IDs of the checks that did not run, because they had nothing to test.
     fn not_applicable(&self) -> Vec<&'static str> {
         self.judgements()
-            .filter(|judgement| judgement.outcome.is_not_applicable())
+            .filter(|judgement| matches!(judgement.outcome, Outcome::NotApplicable(_)))
             .map(|judgement| judgement.check.id)
             .collect()
     }
 
-    /// For a check that did not run: whether to report it as the reason why the component fails.
-    /// That is so if it applies, nothing in its suite ran, and no failed check explains why.
+    /// For a skipped check: whether to report it as the reason why the component fails.
+    /// That is so if nothing in its suite ran, and no failed check explains why.
     fn is_untested(&self, judgement: &Judgement) -> bool {
-        !judgement.outcome.is_not_applicable()
-            && self.counts(judgement.check.suite(), false).ran() == 0
+        self.counts(judgement.check.suite(), false).ran() == 0
             && self.failed_checks(false).is_empty()
     }
 
@@ -266,11 +220,11 @@ impl Verdict {
             match outcome {
                 // Some checks test only the host, so that every component passes them. They must
                 // not make their suite count as tested.
-                Outcome::Passed(_) if !check.tests_component() => counts.not_applicable += 1,
+                Outcome::Passed(_) if !check.tests_component => counts.not_applicable += 1,
                 Outcome::Warned(_) if strict => counts.failed += 1,
                 Outcome::Passed(_) | Outcome::Warned(_) => counts.passed += 1,
                 Outcome::Failed(_) => counts.failed += 1,
-                Outcome::Skipped(_) if outcome.is_not_applicable() => counts.not_applicable += 1,
+                Outcome::NotApplicable(_) => counts.not_applicable += 1,
                 Outcome::Skipped(_) => counts.skipped += 1,
             }
         }
@@ -280,6 +234,67 @@ impl Verdict {
     /// Empty if the component could not be loaded.
     fn judgements(&self) -> impl Iterator<Item = &Judgement> {
         self.result.iter().flatten()
+    }
+
+    /// The command that tests only this component.
+    fn command(&self) -> String {
+        let operand = match &self.block {
+            Some(ReportedBlock { name, config, .. }) => {
+                format!("{} --config {}", shell_word(name), quote_path(config))
+            }
+            None => quote_path(&self.component),
+        };
+
+        let mut command = format!("keyhost compliance {operand}");
+        if let Some(cases) = &self.cases {
+            command += &format!(" --cases {}", quote_path(cases));
+        }
+        for flag in &self.rerun_flags {
+            command += &format!(" {}", shell_word(flag));
+        }
+        command
+    }
+
+    fn notes_of(&self, check: &str) -> Vec<&str> {
+        self.notes
+            .iter()
+            .filter(|note| note.check == check)
+            .map(|note| note.text.as_str())
+            .collect()
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // The report is strict, to agree with `assert_passed`.
+        let strict = true;
+        let coloured = false;
+        formatter.write_str(&text::render(std::slice::from_ref(self), strict, coloured))?;
+
+        if let Some(crash) = &self.crash {
+            writeln!(formatter, "\n{crash}")?;
+        }
+        Ok(())
+    }
+}
+
+/// The source of the responses that a component got.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Responses {
+    /// Only the case file, which the component's author wrote.
+    Examples,
+    /// A server, for every check but `examples/results`.
+    Mock,
+}
+
+impl Responses {
+    /// The name in reports.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Examples => "examples",
+            Self::Mock => "mock",
+        }
     }
 }
 
@@ -299,7 +314,7 @@ impl Counts {
     }
 }
 
-/// Extends the [`Details::command`] of a component, so that it runs only this check.
+/// Extends the [`Report::command`] of a component, so that it runs only this check.
 fn reproduce(command: &str, judgement: &Judgement, strict: bool) -> String {
     let id = judgement.check.id;
     if strict && matches!(judgement.outcome, Outcome::Warned(_)) {
@@ -318,78 +333,15 @@ fn quote_path(path: &str) -> String {
 }
 
 /// The suites that have checks for any of the components.
-fn suites(verdicts: &[Verdict]) -> Vec<&'static str> {
+fn suites(reports: &[Report]) -> Vec<&'static str> {
     let mut suites = suites::names();
     suites.retain(|suite| {
-        verdicts
+        reports
             .iter()
-            .flat_map(Verdict::judgements)
+            .flat_map(Report::judgements)
             .any(|judgement| judgement.check.suite() == *suite)
     });
     suites
-}
-
-/// What the formats show besides the verdicts. A caller may render verdicts without having a
-/// [`Report`], so each list except `flags` is indexed like the verdicts, and may be empty.
-#[derive(Clone, Debug, Default)]
-#[non_exhaustive]
-pub struct Details {
-    /// Flags to add to each command that reruns a check.
-    pub flags: Vec<String>,
-    /// Each component's hexadecimal SHA-256 digest, in the order of the verdicts. `None` if the
-    /// component could not be loaded.
-    pub digests: Vec<Option<String>>,
-    /// Each component's notes, in the order of the verdicts.
-    pub notes: Vec<Vec<Note>>,
-    responses: Vec<Option<Responses>>,
-    blocks: Vec<Option<ReportedBlock>>,
-}
-
-impl Details {
-    /// The details of these reports, without any flags.
-    pub fn of(reports: &[Report]) -> Self {
-        Self {
-            flags: Vec::new(),
-            digests: reports.iter().map(|report| report.sha256.clone()).collect(),
-            notes: reports.iter().map(|report| report.notes.clone()).collect(),
-            responses: reports.iter().map(|report| report.responses).collect(),
-            blocks: reports.iter().map(|report| report.block.clone()).collect(),
-        }
-    }
-
-    /// The command that tests only this component. `index` is the position of its `verdict`.
-    fn command(&self, index: usize, verdict: &Verdict) -> String {
-        let operand = match self.blocks.get(index) {
-            Some(Some(ReportedBlock { name, config, .. })) => {
-                format!("{} --config {}", shell_word(name), quote_path(config))
-            }
-            _ => quote_path(&verdict.component),
-        };
-
-        let mut command = format!("keyhost compliance {operand}");
-        if let Some(cases) = &verdict.cases {
-            command += &format!(" --cases {}", quote_path(cases));
-        }
-        for flag in &self.flags {
-            command += &format!(" {}", shell_word(flag));
-        }
-        command
-    }
-
-    /// The notes of one check of a component.
-    fn notes(&self, index: usize, check: &str) -> Vec<&str> {
-        self.notes
-            .get(index)
-            .into_iter()
-            .flatten()
-            .filter(|note| note.check == check)
-            .map(|note| note.text.as_str())
-            .collect()
-    }
-
-    fn digest(&self, index: usize) -> Option<&str> {
-        self.digests.get(index)?.as_deref()
-    }
 }
 
 #[cfg(test)]

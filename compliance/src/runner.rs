@@ -4,11 +4,11 @@ use std::time::Instant;
 
 use keyhost_secrets::message::{Explain, Message, message};
 
-use crate::case::{Cases, Declaration};
+use crate::case::Declaration;
 use crate::check::{Check, Finding, Judgement, MAXIMUM_FINDINGS, Note, Outcome, Requirement};
 use crate::context::Context;
 use crate::finding::TIMEOUT;
-use crate::subject::Subject;
+use crate::skip::Skip;
 use crate::suites;
 use crate::untrusted::shown;
 
@@ -60,32 +60,9 @@ fn selects(name: &str, check: &Check) -> bool {
     name == check.id || name == check.suite()
 }
 
-/// Runs the checks that apply to a component. If its descriptor is invalid, only the `descriptor`
-/// suite runs and the other checks are skipped. The `generated` and `upgrade` suites need
-/// [`Harness`](crate::Harness).
-pub fn run(
-    subject: &dyn Subject,
-    cases: Option<&Cases>,
-    checks: &[Check],
-    options: Options,
-) -> Vec<Judgement> {
-    let (judgements, _notes) = run_in(&Context::new(subject, cases, options), checks);
-    judgements
-}
-
-/// See [`run`].
-#[deprecated(note = "use `run`")]
-pub fn judge(
-    subject: &dyn Subject,
-    cases: Option<&Cases>,
-    checks: &[Check],
-    options: Options,
-) -> Vec<Judgement> {
-    run(subject, cases, checks, options)
-}
-
-/// Runs the checks that apply, one at a time and in order.
-pub(crate) fn run_in(context: &Context<'_>, checks: &[Check]) -> (Vec<Judgement>, Vec<Note>) {
+/// Runs the checks that apply, one at a time and in order. If the descriptor is invalid, only the
+/// `descriptor` suite runs, and the other checks are skipped.
+pub(crate) fn run(context: &Context<'_>, checks: &[Check]) -> (Vec<Judgement>, Vec<Note>) {
     let mut judgements = Vec::new();
     let mut all_notes = Vec::new();
 
@@ -122,9 +99,7 @@ fn applies(check: &Check, context: &Context<'_>) -> bool {
 }
 
 pub(crate) fn run_one(check: &Check, context: &Context<'_>) -> (Outcome, Vec<Note>) {
-    if let Some(hosted) = context.hosted {
-        hosted.crashes.start_check(check.id);
-    }
+    context.subject.crashes.start_check(check.id);
 
     let outcome = outcome(check, context);
     let notes = take_notes(check, context);
@@ -139,9 +114,8 @@ fn outcome(check: &Check, context: &Context<'_>) -> Outcome {
     // Skip the other suites if the descriptor is invalid, because cases that are decoded with it
     // prove nothing about the component.
     let is_usable = context
-        .descriptor
-        .as_ref()
-        .is_ok_and(|descriptor| descriptor.breach.is_none());
+        .descriptor()
+        .is_ok_and(|descriptor| descriptor.check().is_ok());
     if !is_usable && !check.tests_descriptor {
         return Outcome::Skipped("the component's descriptor is invalid".to_owned());
     }
@@ -154,7 +128,8 @@ fn outcome(check: &Check, context: &Context<'_>) -> Outcome {
     }
 
     match result {
-        Err(skip) => Outcome::skipped(&skip),
+        Err(Skip::NotApplicable(reason)) => Outcome::NotApplicable(shown(&reason)),
+        Err(Skip::Blocked(reason)) => Outcome::Skipped(shown(&reason)),
         Ok((findings, summary)) if findings.is_empty() => Outcome::Passed(shown(&summary)),
         Ok((findings, _)) if check.fails => Outcome::Failed(findings),
         Ok((findings, _)) => Outcome::Warned(findings),

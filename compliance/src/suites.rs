@@ -18,8 +18,9 @@ mod provide;
 mod secrecy;
 mod variations;
 
+use keyhost_policy::kind::PluginKind;
+
 use crate::check::{Check, Requirement};
-use crate::subject::Kind;
 
 /// Every check, in the order in which they run.
 pub fn checks() -> Vec<Check> {
@@ -30,16 +31,16 @@ pub fn checks() -> Vec<Check> {
         (None, descriptor::CHECKS),
         (None, parsing::CHECKS),
         (None, build::CHECKS),
-        (Some(Kind::KeyProvider), metadata::CHECKS),
-        (Some(Kind::KeyProvider), provide::CHECKS),
+        (Some(PluginKind::KeyProvider), metadata::CHECKS),
+        (Some(PluginKind::KeyProvider), provide::CHECKS),
         (None, completeness::CHECKS),
-        (Some(Kind::KeyProvider), hostile_metadata::CHECKS),
-        (Some(Kind::KeyProvider), &kms[..]),
+        (Some(PluginKind::KeyProvider), hostile_metadata::CHECKS),
+        (Some(PluginKind::KeyProvider), &kms[..]),
         (None, properties::CHECKS),
         (None, secrecy::CHECKS),
         (None, limits::CHECKS),
-        (Some(Kind::CredentialsHelper), credentials::CHECKS),
-        (Some(Kind::EphemeralResource), ephemeral::CHECKS),
+        (Some(PluginKind::CredentialsHelper), credentials::CHECKS),
+        (Some(PluginKind::EphemeralResource), ephemeral::CHECKS),
         (None, examples::CHECKS),
         (None, upgrade::CHECKS),
     ];

@@ -8,13 +8,16 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::http::Entry;
-use super::{Answer, Cases};
+use super::{Answer, CaseFile};
 use crate::kms::Exchange;
 
 /// A block, and the results that it must give.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Example {
+    /// The position in the case file, in bytes.
+    #[serde(skip)]
+    pub(super) offset: usize,
     #[serde(skip)]
     pub(crate) line: usize,
     /// Attributes that override those of the main block. `"${null}"` unsets one.
@@ -45,7 +48,7 @@ pub(crate) struct Example {
 
 impl Example {
     /// Checks that the example states one result, for the kind of component that `cases` are for.
-    pub(super) fn validate(&self, cases: &Cases) -> Result<(), &'static str> {
+    pub(super) fn validate(&self, cases: &CaseFile) -> Result<(), &'static str> {
         let results = [
             self.derives.is_some(),
             self.exchange.is_some(),

@@ -32,7 +32,7 @@ use serde_json::Value;
 use super::block::TrialBlock;
 use super::request::ObservedRequest;
 use super::unquoted;
-use crate::case::Cases;
+use crate::case::CaseFile;
 use crate::hosted::{self, HostedComponent};
 use crate::service::START;
 use crate::untrusted::truncate;
@@ -130,12 +130,12 @@ impl<'a> Probe<'a> {
     /// Returns `None` if the component has no valid descriptor, or is an invalid KMS component.
     pub(crate) fn new(
         hosted: &'a HostedComponent,
-        cases: Option<&Cases>,
+        cases: Option<&CaseFile>,
         seed: u64,
         timeout: Duration,
     ) -> Option<Self> {
         let descriptor = hosted.descriptor().ok()?;
-        let kms = match hosted.hosted_kms() {
+        let kms = match hosted.kms() {
             Some(kms) => Some(KmsProbe::new(kms)?),
             None => None,
         };
@@ -433,7 +433,7 @@ fn digest(value: &impl std::fmt::Debug) -> Digest {
 /// The hosts to ask a credentials helper about: a few from the case file, or else `example.com`,
 /// and a subdomain of the first, because a helper may serve a whole domain. There are none without
 /// a `[helper]` section, as for the other kinds of component.
-fn hosts_to_ask(cases: Option<&Cases>) -> Vec<String> {
+fn hosts_to_ask(cases: Option<&CaseFile>) -> Vec<String> {
     let Some(case) = cases.and_then(|cases| cases.helper.as_ref()) else {
         return Vec::new();
     };
@@ -522,7 +522,7 @@ fn run_lease(call: &Call<'_>) -> Result<Response, Refusal> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Cases, hosts_to_ask};
+    use super::{CaseFile, hosts_to_ask};
 
     #[test]
     fn a_host_is_asked_for_each_kind_of_answer() {
@@ -530,7 +530,7 @@ mod tests {
             version = 2
             helper.answers = { a = "fetched", b = "unknown", c = "fetched", d = "stored", e = "stored" }
         "#;
-        let cases = Cases::parse("cases", text).expect("cases");
+        let cases = CaseFile::parse("cases", text).expect("cases");
         assert_eq!(hosts_to_ask(Some(&cases)), ["a", "b", "c", "d", "sub.a"]);
     }
 }

@@ -20,7 +20,7 @@ use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::{file, shown_text};
 
 use super::{Grant, Harness, LoadedCases};
-use crate::report::{Report, ReportedBlock, Verdict};
+use crate::report::{Report, ReportedBlock};
 
 /// The blocks that pin one digest with the same grants.
 #[doc(hidden)]
@@ -241,7 +241,7 @@ impl Harness {
         let harness = self.for_blocks(pinned, copy);
         let mut report = harness.test_as(&copy.path, block.name(), block.config.sha256);
 
-        if let Err(reason) = &mut report.verdict.result {
+        if let Err(reason) = &mut report.result {
             if copy.is_published() {
                 // A temporary directory means nothing to the user.
                 let temporary = shown_text::path(&directory(&copy.path).join(""));
@@ -313,11 +313,8 @@ impl PinnedBlock {
 
     fn refused(&self, reason: &Message) -> Report {
         let name = self.name();
-        let mut report = Report::new(Verdict {
-            result: Err(format!("{name}: {}", reason.sanitized_line())),
-            component: name,
-            cases: None,
-        });
+        let mut report = Report::new(name.clone());
+        report.result = Err(format!("{name}: {}", reason.sanitized_line()));
         report.block = Some(self.reported());
         report
     }

@@ -1,6 +1,6 @@
 //! An ephemeral resource under test, with its own storage and clock.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -9,16 +9,27 @@ use keyhost::lone_component::{LoneComponent, Settings};
 use keyhost_policy::descriptor::Descriptor;
 use keyhost_sandbox::observer::{Observer, Outage};
 use keyhost_sandbox::plugins::component::Component;
-use keyhost_sandbox::plugins::ephemeral_resource::Lease as HostLease;
+use keyhost_sandbox::plugins::ephemeral_resource::Lease;
 use keyhost_secrets::crypto::random;
 use keyhost_secrets::secret::Secret;
 use keyhost_storage::{Bucket, KEY_LENGTH, MemoryStorage, SealedStorage};
+use serde_json::{Map, Value};
 
 use super::calls::{call, failed};
 use crate::service::{START, Service, Variation};
-use crate::subject::{Ephemeral, Failure, FailureKind, Lease, Opened};
+use crate::subject::{Failure, FailureKind};
 
-pub(super) struct HostedEphemeral<'a> {
+/// The result of opening a resource.
+#[derive(Clone, Debug)]
+pub(crate) struct Opened {
+    /// The values that are not secret.
+    pub(crate) values: Map<String, Value>,
+    /// The secret strings, by name.
+    pub(crate) secrets: Vec<(String, Vec<u8>)>,
+    pub(crate) lease: Lease,
+}
+
+pub(crate) struct HostedEphemeral<'a> {
     component: Component,
     descriptor: &'a Descriptor,
     settings: Settings,
@@ -27,7 +38,6 @@ pub(super) struct HostedEphemeral<'a> {
     service: Arc<Service>,
     /// The number of the component's requests before this resource's first.
     earlier_requests: u64,
-    ends_at: Cell<Option<u64>>,
     /// The private states with which a lease may still be open.
     open: RefCell<BTreeSet<String>>,
 }
@@ -57,18 +67,66 @@ impl<'a> HostedEphemeral<'a> {
             clock: WallClock::standing(start),
             earlier_requests: service.requests(),
             service,
-            ends_at: Cell::default(),
             open: RefCell::default(),
         })
     }
 
-    fn lease(&self, lease: HostLease) -> Lease {
-        self.ends_at.set(lease.ends_at);
+    /// Remembers that a lease is open.
+    fn lease(&self, lease: Lease) -> Lease {
         self.open.borrow_mut().insert(lease.private.clone());
-        Lease {
-            private: lease.private,
-            renew_at: lease.renew_at,
+        lease
+    }
+
+    pub(crate) fn open(&self) -> Result<Opened, Failure> {
+        let standalone = LoneComponent::new(&self.component, self.descriptor);
+        let (outputs, opened) = call(|| standalone.open(&self.settings, self.now()))?;
+
+        Ok(Opened {
+            secrets: outputs
+                .secrets
+                .iter()
+                .map(|(name, secret)| (name.clone(), secret.expose().to_vec()))
+                .collect(),
+            values: outputs.values,
+            lease: self.lease(opened),
+        })
+    }
+
+    pub(crate) fn renew(&self, private: &str) -> Result<Lease, Failure> {
+        call(|| self.component.renew(private, self.now())).map(|lease| self.lease(lease))
+    }
+
+    pub(crate) fn close(&self, private: &str) -> Result<(), Failure> {
+        call(|| self.component.close(private))?;
+        if !self.service.is_down() {
+            self.open.borrow_mut().remove(private);
         }
+        Ok(())
+    }
+
+    pub(crate) fn records(&self) -> Vec<(String, Vec<u8>)> {
+        records(&self.bucket)
+    }
+
+    /// The time that the resource sees, as a Unix timestamp in seconds.
+    pub(crate) fn now(&self) -> u64 {
+        self.clock.seconds()
+    }
+
+    pub(crate) fn set_now(&self, seconds: u64) {
+        self.clock.set(seconds);
+        self.service.set_now(seconds);
+    }
+
+    /// How many HTTP requests the resource has started.
+    pub(crate) fn requests(&self) -> u64 {
+        self.service.requests() - self.earlier_requests
+    }
+
+    /// Starts or ends a simulated failure of the resource's service.
+    pub(crate) fn set_outage(&self, outage: Option<Outage>) {
+        let variation = outage.map(|outage| Variation::FailsAfter(0, outage));
+        self.service.vary(variation.unwrap_or_default());
     }
 }
 
@@ -102,59 +160,4 @@ pub(crate) fn records(bucket: &Bucket) -> Vec<(String, Vec<u8>)> {
             Some((key, value.expose().to_vec()))
         })
         .collect()
-}
-
-impl Ephemeral for HostedEphemeral<'_> {
-    fn open(&self) -> Result<Opened, Failure> {
-        let standalone = LoneComponent::new(&self.component, self.descriptor);
-        let (outputs, opened) = call(|| standalone.open(&self.settings, self.now()))?;
-
-        Ok(Opened {
-            secrets: outputs
-                .secrets
-                .iter()
-                .map(|(name, secret)| (name.clone(), secret.expose().to_vec()))
-                .collect(),
-            values: outputs.values,
-            lease: self.lease(opened),
-        })
-    }
-
-    fn renew(&self, private: &str) -> Result<Lease, Failure> {
-        call(|| self.component.renew(private, self.now())).map(|lease| self.lease(lease))
-    }
-
-    fn close(&self, private: &str) -> Result<(), Failure> {
-        call(|| self.component.close(private))?;
-        if !self.service.is_down() {
-            self.open.borrow_mut().remove(private);
-        }
-        Ok(())
-    }
-
-    fn records(&self) -> Vec<(String, Vec<u8>)> {
-        records(&self.bucket)
-    }
-
-    fn now(&self) -> u64 {
-        self.clock.seconds()
-    }
-
-    fn set_now(&self, seconds: u64) {
-        self.clock.set(seconds);
-        self.service.set_now(seconds);
-    }
-
-    fn ends_at(&self) -> Option<u64> {
-        self.ends_at.get()
-    }
-
-    fn requests(&self) -> u64 {
-        self.service.requests() - self.earlier_requests
-    }
-
-    fn set_outage(&self, outage: Option<Outage>) {
-        let variation = outage.map(|outage| Variation::FailsAfter(0, outage));
-        self.service.vary(variation.unwrap_or_default());
-    }
 }

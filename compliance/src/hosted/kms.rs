@@ -9,15 +9,17 @@
 //! fields of the unwrap request in its description, where the host validates them at once. For the
 //! first interface, some faults show only in an unwrap request, so they need extra steps here.
 
-use keyhost::key_provider::kms::{Error, KmsComponent, Protocol, Response, Rule, Transport};
+use keyhost::key_provider::kms::{
+    Error, KmsComponent, Protocol, Response, Rule, StoredParts, Transport,
+};
 use keyhost_policy::descriptor::Descriptor;
 use keyhost_sandbox::plugins::component::{Component, Usage};
 use keyhost_secrets::secret::Secret;
 use serde_json::Value;
 
 use super::calls::{self, failed};
-use crate::kms::{Exchange, Replay, Server, StoredParts};
-use crate::subject::{Decision, Failure, FailureKind, Kms, KmsFailure, Provided, Settings};
+use crate::kms::{Exchange, Replay, Server};
+use crate::subject::{Decision, Failure, FailureKind, Provided, Settings};
 
 pub(crate) struct HostedKms {
     /// An error if the component's attributes or authentication scheme are invalid.
@@ -111,21 +113,25 @@ impl HostedKms {
             },
         })
     }
-}
 
-impl Kms for HostedKms {
-    fn replay(&self) -> &Replay {
+    pub(crate) fn replay(&self) -> &Replay {
         &self.replay
     }
 
-    fn validate(&self) -> Result<(), KmsFailure> {
+    /// Validates the component's authentication scheme and attributes.
+    pub(crate) fn validate(&self) -> Result<(), KmsFailure> {
         self.component
             .as_ref()
             .map(drop)
             .map_err(|error| failure(error.clone(), FailureKind::Trap))
     }
 
-    fn wrap(&self, settings: &Settings, server: Server<'_>) -> Result<Provided, KmsFailure> {
+    /// Generates and wraps a data key.
+    pub(crate) fn wrap(
+        &self,
+        settings: &Settings,
+        server: Server<'_>,
+    ) -> Result<Provided, KmsFailure> {
         let protocol = self.configure(settings)?;
         let wrapped = protocol
             .wrap(&SimulatedTransport { server, settings })
@@ -147,7 +153,7 @@ impl Kms for HostedKms {
         })
     }
 
-    fn unwrap(
+    pub(crate) fn unwrap(
         &self,
         settings: &Settings,
         metadata: &str,
@@ -160,18 +166,21 @@ impl Kms for HostedKms {
         Ok(key.expose().to_vec())
     }
 
-    fn description(&self, settings: &Settings) -> Option<Value> {
+    /// The component's description of the service, as a JSON object whose keys are the attribute
+    /// names of a `kms` grant. `None` if there is no valid description.
+    pub(crate) fn description(&self, settings: &Settings) -> Option<Value> {
         let protocol = self.configure_unrestricted(settings).ok()?;
         Some(protocol.service().attributes().into_iter().collect())
     }
 
-    fn unknown_key_field(&self, settings: &Settings) -> Option<String> {
+    /// The field for the data key, if the operator must confirm it.
+    pub(crate) fn unknown_key_field(&self, settings: &Settings) -> Option<String> {
         let protocol = self.configure_unrestricted(settings).ok()?;
         protocol.unknown_key_field().map(str::to_owned)
     }
 
     /// Checks that the unwrap request for a new key names the master key that wrapped it.
-    fn check_key_is_named(&self, settings: &Settings) -> Result<(), KmsFailure> {
+    pub(crate) fn check_key_is_named(&self, settings: &Settings) -> Result<(), KmsFailure> {
         // For the second interface, `configure` checks this.
         if !self.is_first_interface {
             return Ok(());
@@ -183,13 +192,13 @@ impl Kms for HostedKms {
             .map_err(|error| failure(error, FailureKind::Failure))
     }
 
-    fn is_first_interface(&self) -> bool {
+    pub(crate) fn is_first_interface(&self) -> bool {
         self.is_first_interface
     }
 
     /// The values of the unwrap request that the component takes from `metadata`. Returns `None` if
     /// the block is invalid, and an error if the metadata is.
-    fn stored_parts(
+    pub(crate) fn stored_parts(
         &self,
         settings: &Settings,
         metadata: &str,
@@ -201,17 +210,14 @@ impl Kms for HostedKms {
         let parts = protocol
             .unwrap_request(metadata)
             .and_then(|_| protocol.stored_parts(metadata))
-            .map(|(parts, _usage)| StoredParts {
-                fields: parts.fields,
-                version: parts.version,
-            })
+            .map(|(parts, _usage)| parts)
             .map_err(|error| unwrap_failure(error).into_failure());
         Some(parts)
     }
 
     /// Whether another value of the attribute, such as one of `others`, changes or prevents a
     /// request. Returns `None` if the component is invalid, or the test is inconclusive.
-    fn reaches_request(
+    pub(crate) fn reaches_request(
         &self,
         settings: &Settings,
         attribute: &str,
@@ -220,6 +226,24 @@ impl Kms for HostedKms {
     ) -> Option<bool> {
         let component = self.component.as_ref().ok()?;
         component.reaches_request(&settings.attributes, attribute, others, metadata)
+    }
+}
+
+/// A KMS component's failure.
+#[derive(Clone, Debug)]
+pub(crate) struct KmsFailure {
+    pub(crate) failure: Failure,
+    /// The ID of the check for the rule that the component violated, if any.
+    pub(crate) check: Option<&'static str>,
+}
+
+impl KmsFailure {
+    fn new(failure: Failure, check: Option<&'static str>) -> Self {
+        Self { failure, check }
+    }
+
+    pub(crate) fn into_failure(self) -> Failure {
+        self.failure
     }
 }
 

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::Verdict;
+use super::Report;
 use crate::check::Outcome;
 
 /// The predicate type, which `cosign attest` takes as `--type`.
@@ -13,7 +13,7 @@ pub const PREDICATE_TYPE: &str = "https://in-toto.io/attestation/test-result/v0.
 /// `inputs` lists the name and hexadecimal SHA-256 digest of each file that was tested, and
 /// `settings` describes the run, such as its grants and seed.
 pub fn render(
-    verdict: &Verdict,
+    report: &Report,
     strict: bool,
     inputs: &[(String, String)],
     settings: &Value,
@@ -23,20 +23,20 @@ pub fn render(
     let mut failed = vec![];
     let mut skipped = vec![];
 
-    if verdict.result.is_err() {
+    if report.result.is_err() {
         failed.push("load");
     }
-    for judgement in verdict.judgements() {
+    for judgement in report.judgements() {
         let list = match judgement.outcome {
             Outcome::Passed(_) => &mut passed,
             Outcome::Warned(_) if !strict => &mut warned,
             Outcome::Warned(_) | Outcome::Failed(_) => &mut failed,
-            Outcome::Skipped(_) => &mut skipped,
+            Outcome::Skipped(_) | Outcome::NotApplicable(_) => &mut skipped,
         };
         list.push(judgement.check.id);
     }
 
-    let result = if !verdict.passed(strict) {
+    let result = if !report.passed(strict) {
         "FAILED"
     } else if warned.is_empty() {
         "PASSED"
@@ -51,7 +51,7 @@ pub fn render(
             "strict": strict,
             "settings": settings,
             "skippedTests": skipped,
-            "notApplicableTests": verdict.not_applicable(),
+            "notApplicableTests": report.not_applicable(),
         },
     })];
     for (name, digest) in inputs {

@@ -3,27 +3,21 @@
 use keyhost_config::components::Signer;
 use serde_json::{Value, json};
 
-use super::{Details, ReportedBlock, Verdict, reproduce};
+use super::{Report, ReportedBlock, reproduce};
 use crate::check::{Finding, Judgement, Outcome};
 
 /// The report as JSON: `{"version": 1, "keyhost": …, "strict": …, "components": […]}`.
-pub fn render(verdicts: &[Verdict], strict: bool) -> Value {
-    render_with(verdicts, strict, &Details::default())
-}
-
-/// Like [`render`], but adds each component's digest and notes, and extra flags to the commands that rerun
-/// checks.
-pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> Value {
+pub fn render(reports: &[Report], strict: bool) -> Value {
     let mut components = Vec::new();
-    for (index, verdict) in verdicts.iter().enumerate() {
-        let mut component = component(verdict, strict, details, index);
-        if let Some(digest) = details.digest(index) {
-            component["sha256"] = digest.into();
+    for report in reports {
+        let mut component = component(report, strict);
+        if let Some(digest) = &report.sha256 {
+            component["sha256"] = digest.as_str().into();
         }
-        if let Some(Some(responses)) = details.responses.get(index) {
+        if let Some(responses) = report.responses {
             component["responses"] = responses.name().into();
         }
-        if let Some(Some(block)) = details.blocks.get(index) {
+        if let Some(block) = &report.block {
             add_block(&mut component, block);
         }
         components.push(component);
@@ -72,18 +66,18 @@ fn signer_attributes(signer: &Signer) -> Option<Value> {
     }
 }
 
-fn component(verdict: &Verdict, strict: bool, details: &Details, index: usize) -> Value {
-    match &verdict.result {
+fn component(report: &Report, strict: bool) -> Value {
+    match &report.result {
         Err(reason) => {
-            json!({ "component": verdict.component, "passed": false, "refused": reason })
+            json!({ "component": report.component, "passed": false, "refused": reason })
         }
         Ok(judgements) => {
-            let command = details.command(index, verdict);
+            let command = report.command();
             let checks: Vec<_> = judgements
                 .iter()
                 .map(|judgement| {
                     let mut check = check(judgement, strict, &command);
-                    let notes = details.notes(index, judgement.check.id);
+                    let notes = report.notes_of(judgement.check.id);
                     if !notes.is_empty() {
                         check["notes"] = notes.into();
                     }
@@ -91,15 +85,18 @@ fn component(verdict: &Verdict, strict: bool, details: &Details, index: usize) -
                 })
                 .collect();
 
-            json!({ "component": verdict.component, "passed": verdict.passed(strict), "checks": checks })
+            json!({ "component": report.component, "passed": report.passed(strict), "checks": checks })
         }
     }
 }
 
 fn check(judgement: &Judgement, strict: bool, command: &str) -> Value {
     let (outcome, detail, findings): (_, _, &[Finding]) = match &judgement.outcome {
-        Outcome::Passed(detail) => ("passed", Some(detail), &[]),
-        Outcome::Skipped(detail) => ("skipped", Some(detail), &[]),
+        Outcome::Passed(detail) => ("passed", Some(detail.clone()), &[]),
+        Outcome::Skipped(reason) => ("skipped", Some(reason.clone()), &[]),
+        Outcome::NotApplicable(reason) => {
+            ("skipped", Some(format!("not applicable: {reason}")), &[])
+        }
         Outcome::Failed(findings) => ("failed", None, findings),
         Outcome::Warned(findings) => ("warning", None, findings),
     };
@@ -115,7 +112,7 @@ fn check(judgement: &Judgement, strict: bool, command: &str) -> Value {
         "reproduce": reproduce(command, judgement, strict),
     });
 
-    if judgement.outcome.is_not_applicable() {
+    if matches!(judgement.outcome, Outcome::NotApplicable(_)) {
         check["applicable"] = false.into();
     }
     check

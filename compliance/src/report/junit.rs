@@ -2,52 +2,42 @@
 
 use std::time::Duration;
 
-use quick_junit::{NonSuccessKind, Report, SerializeError, TestCase, TestCaseStatus, TestSuite};
+use quick_junit::{NonSuccessKind, SerializeError, TestCase, TestCaseStatus, TestSuite};
 
-use super::{Details, Verdict, reproduce};
+use super::{Report, reproduce};
 use crate::check::{Finding, Judgement, Outcome};
 
 /// The report as XML: a test suite for each component.
 ///
 /// # Errors
 /// [`SerializeError`] if the XML cannot be written.
-pub fn render(verdicts: &[Verdict], strict: bool) -> Result<String, SerializeError> {
-    render_with(verdicts, strict, &Details::default())
-}
-
-/// Like [`render`], and adds each component's digest and extra flags for the commands that rerun a
-/// check.
-pub fn render_with(
-    verdicts: &[Verdict],
-    strict: bool,
-    details: &Details,
-) -> Result<String, SerializeError> {
-    let mut report = Report::new("keyhost compliance");
-    for (index, verdict) in verdicts.iter().enumerate() {
-        let mut suite = TestSuite::new(verdict.component.as_str());
-        if let Some(digest) = details.digest(index) {
-            suite.add_property(("sha256", digest));
+pub fn render(reports: &[Report], strict: bool) -> Result<String, SerializeError> {
+    let mut xml = quick_junit::Report::new("keyhost compliance");
+    for report in reports {
+        let mut suite = TestSuite::new(report.component.as_str());
+        if let Some(digest) = &report.sha256 {
+            suite.add_property(("sha256", digest.as_str()));
         }
 
-        match &verdict.result {
+        match &report.result {
             Err(reason) => {
                 let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
                 status.set_message(reason.as_str());
                 suite.add_test_case(TestCase::new("load", status));
             }
             Ok(judgements) => {
-                let command = details.command(index, verdict);
+                let command = report.command();
                 for judgement in judgements {
-                    let notes = details.notes(index, judgement.check.id);
+                    let notes = report.notes_of(judgement.check.id);
                     suite.add_test_case(test_case(judgement, strict, &command, &notes));
                 }
             }
         }
 
-        report.add_test_suite(suite);
+        xml.add_test_suite(suite);
     }
 
-    report.to_string()
+    xml.to_string()
 }
 
 fn test_case(judgement: &Judgement, strict: bool, command: &str, notes: &[&str]) -> TestCase {
@@ -55,11 +45,8 @@ fn test_case(judgement: &Judgement, strict: bool, command: &str, notes: &[&str])
         Outcome::Failed(findings) => failure(judgement, findings, strict, command),
         Outcome::Warned(findings) if strict => failure(judgement, findings, strict, command),
         Outcome::Passed(_) | Outcome::Warned(_) => TestCaseStatus::success(),
-        Outcome::Skipped(reason) => {
-            let mut status = TestCaseStatus::skipped();
-            status.set_message(reason.as_str());
-            status
-        }
+        Outcome::Skipped(reason) => skipped(reason),
+        Outcome::NotApplicable(reason) => skipped(&format!("not applicable: {reason}")),
     };
 
     let mut case = TestCase::new(judgement.check.id, status);
@@ -75,6 +62,12 @@ fn test_case(judgement: &Judgement, strict: bool, command: &str, notes: &[&str])
     }
 
     case
+}
+
+fn skipped(reason: &str) -> TestCaseStatus {
+    let mut status = TestCaseStatus::skipped();
+    status.set_message(reason);
+    status
 }
 
 fn failure(

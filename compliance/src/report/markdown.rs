@@ -1,6 +1,6 @@
 //! The Markdown report, for the summary page of a CI job.
 
-use super::{Counts, Details, Verdict, suites, text};
+use super::{Counts, Report, suites, text};
 
 /// The maximum length of the findings section, in characters. GitHub drops a summary of more than 1
 /// MiB.
@@ -8,23 +8,17 @@ const MAXIMUM_FINDINGS_LENGTH: usize = 200_000;
 
 /// The report as Markdown: a table of components by suites, then the findings. Strings from
 /// components and case files appear only as code, where Markdown renders neither HTML nor links.
-pub fn render(verdicts: &[Verdict], strict: bool) -> String {
-    render_with(verdicts, strict, &Details::default())
-}
+pub fn render(reports: &[Report], strict: bool) -> String {
+    let summary = text::summary(reports, strict);
+    let mut markdown = format!("**{summary}**\n\n{}", table(reports, strict));
 
-/// Like [`render`], but also shows each component's digest, and adds `details.flags` to the
-/// commands that rerun a check.
-pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> String {
-    let summary = text::summary(verdicts, strict);
-    let mut markdown = format!("**{summary}**\n\n{}", table(verdicts, strict));
-
-    for (index, verdict) in verdicts.iter().enumerate() {
-        if let Some(digest) = details.digest(index) {
-            markdown += &format!("\n- {}: `sha256:{digest}`\n", code(&verdict.component));
+    for report in reports {
+        if let Some(digest) = &report.sha256 {
+            markdown += &format!("\n- {}: `sha256:{digest}`\n", code(&report.component));
         }
     }
 
-    let findings = text::plain_findings(verdicts, strict, details);
+    let findings = text::plain_findings(reports, strict);
     if !findings.is_empty() {
         markdown += &code_block(&findings);
     }
@@ -32,12 +26,12 @@ pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> Str
     markdown
 }
 
-fn table(verdicts: &[Verdict], strict: bool) -> String {
-    if verdicts.is_empty() {
+fn table(reports: &[Report], strict: bool) -> String {
+    if reports.is_empty() {
         return String::new();
     }
 
-    let mut suites = suites(verdicts);
+    let mut suites = suites(reports);
     if suites.is_empty() {
         suites.push("result");
     }
@@ -47,13 +41,13 @@ fn table(verdicts: &[Verdict], strict: bool) -> String {
         suites.join(" | "),
         "---|".repeat(suites.len())
     );
-    for verdict in verdicts {
-        table += &format!("| {} |", code(&verdict.component));
-        if verdict.result.is_err() {
+    for report in reports {
+        table += &format!("| {} |", code(&report.component));
+        if report.result.is_err() {
             table += &format!(" not loaded |{}", " |".repeat(suites.len() - 1));
         } else {
             for suite in &suites {
-                table += &format!(" {} |", cell(&verdict.counts(suite, strict)));
+                table += &format!(" {} |", cell(&report.counts(suite, strict)));
             }
         }
         table.push('\n');
@@ -121,12 +115,12 @@ fn code(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Verdict, render};
+    use super::{Report, render};
     use crate::check::{Finding, Judgement, Outcome};
     use crate::runner::checks;
 
-    /// The verdict for a component whose version is invalid.
-    fn verdict(component: &str, actual: &str) -> Verdict {
+    /// The report for a component whose version is invalid.
+    fn report(component: &str, actual: &str) -> Report {
         let outcomes = [
             Outcome::Passed("a".to_owned()),
             Outcome::Skipped("b".to_owned()),
@@ -138,22 +132,20 @@ mod tests {
             outcome,
             milliseconds: 1,
         });
-        Verdict {
-            component: component.to_owned(),
-            cases: None,
+        Report {
             result: Ok(judgements.collect()),
+            ..Report::new(component.to_owned())
         }
     }
 
     #[test]
     fn the_table_precedes_the_findings() {
-        let refused = Verdict {
-            component: "b.wasm".to_owned(),
-            cases: None,
+        let refused = Report {
             result: Err("b.wasm is no component".to_owned()),
+            ..Report::new("b.wasm".to_owned())
         };
         assert_eq!(
-            render(&[verdict("a.wasm", "none"), refused], false),
+            render(&[report("a.wasm", "none"), refused], false),
             "\
 **0 of 2 components passed; 1 check was skipped**
 
@@ -178,10 +170,10 @@ REFUSED b.wasm is no component
 
     #[test]
     fn a_long_report_is_truncated_to_the_github_size_limit() {
-        let verdicts: Vec<_> = (0..2_000)
-            .map(|_| verdict("a.wasm", &"\u{fffd}".repeat(999)))
+        let reports: Vec<_> = (0..2_000)
+            .map(|_| report("a.wasm", &"\u{fffd}".repeat(999)))
             .collect();
-        let markdown = render(&verdicts, false);
+        let markdown = render(&reports, false);
         assert!(markdown.len() < 1 << 20, "{}", markdown.len());
         assert!(
             markdown.ends_with(
@@ -194,7 +186,7 @@ REFUSED b.wasm is no component
     #[test]
     fn untrusted_strings_cannot_escape_code_formatting() {
         let hostile = "`|<img src=x>|``` [a](https://example.com)";
-        let markdown = render(&[verdict(hostile, "````")], false);
+        let markdown = render(&[report(hostile, "````")], false);
         let row =
             "| `` ` ``&#124;`<img src=x>`&#124;```` ``` [a](https://example.com) ```` | 1 passed";
         assert!(markdown.contains(row), "{markdown}");

@@ -1,6 +1,6 @@
 //! The plain-text report.
 
-use super::{Counts, Details, Verdict, reproduce, suites};
+use super::{Counts, Report, reproduce, suites};
 use crate::check::{Finding, Judgement, Outcome};
 
 const BOLD: &str = "1";
@@ -9,17 +9,7 @@ const GREEN: &str = "1;32";
 const YELLOW: &str = "1;33";
 
 /// The report as text, optionally coloured for a terminal.
-pub fn render(verdicts: &[Verdict], strict: bool, coloured: bool) -> String {
-    render_with(verdicts, strict, coloured, &Details::default())
-}
-
-/// Like [`render`], with digests and rerun flags.
-pub fn render_with(
-    verdicts: &[Verdict],
-    strict: bool,
-    coloured: bool,
-    details: &Details,
-) -> String {
+pub fn render(reports: &[Report], strict: bool, coloured: bool) -> String {
     let paint = |colour: &str, text: &str| {
         if coloured {
             format!("\u{1b}[{colour}m{text}\u{1b}[0m")
@@ -27,47 +17,41 @@ pub fn render_with(
             text.to_owned()
         }
     };
-    let colour = if verdicts.iter().all(|verdict| verdict.passed(strict)) {
+    let colour = if reports.iter().all(|report| report.passed(strict)) {
         GREEN
     } else {
         RED
     };
 
     let mut digests = String::new();
-    for (index, verdict) in verdicts.iter().enumerate() {
-        if let Some(digest) = details.digest(index) {
-            digests += &format!("sha256:{digest}  {}\n", verdict.component);
+    for report in reports {
+        if let Some(digest) = &report.sha256 {
+            digests += &format!("sha256:{digest}  {}\n", report.component);
         }
     }
 
     format!(
         "{}{}{}{}{digests}{}\n",
-        findings(verdicts, strict, details, paint),
-        table(verdicts, strict),
-        recipes(verdicts),
-        not_applicable(verdicts),
-        paint(colour, &summary(verdicts, strict)),
+        findings(reports, strict, paint),
+        table(reports, strict),
+        recipes(reports),
+        not_applicable(reports),
+        paint(colour, &summary(reports, strict)),
     )
 }
 
 /// The part of the report above the table, without colours. A component or case file cannot make a
 /// line start with `::`, which GitHub Actions would read as a command.
-#[doc(hidden)]
-pub fn plain_findings(verdicts: &[Verdict], strict: bool, details: &Details) -> String {
-    findings(verdicts, strict, details, |_, label| label.to_owned())
+pub fn plain_findings(reports: &[Report], strict: bool) -> String {
+    findings(reports, strict, |_, label| label.to_owned())
 }
 
 /// The failures and warnings, each with the command that reruns its check, and the notes.
-fn findings(
-    verdicts: &[Verdict],
-    strict: bool,
-    details: &Details,
-    paint: impl Fn(&str, &str) -> String,
-) -> String {
+fn findings(reports: &[Report], strict: bool, paint: impl Fn(&str, &str) -> String) -> String {
     let mut text = String::new();
-    for (index, verdict) in verdicts.iter().enumerate() {
-        let component = &verdict.component;
-        let judgements = match &verdict.result {
+    for report in reports {
+        let component = &report.component;
+        let judgements = match &report.result {
             Ok(judgements) => judgements,
             Err(reason) => {
                 text += &format!("{} {reason}\n\n", paint(RED, "REFUSED"));
@@ -79,13 +63,13 @@ fn findings(
             text += &format!("{label} {component}: none of the selected checks applies\n\n");
         }
 
-        let command = details.command(index, verdict);
+        let command = report.command();
         for judgement in judgements {
-            text += &problem(verdict, judgement, strict, &command, &paint);
+            text += &problem(report, judgement, strict, &command, &paint);
         }
 
         for id in judgements.iter().map(|judgement| judgement.check.id) {
-            let notes = details.notes(index, id).join("\n  - ");
+            let notes = report.notes_of(id).join("\n  - ");
             if !notes.is_empty() {
                 text += &format!(
                     "{} {id} of {component}\n  - {notes}\n\n",
@@ -100,22 +84,24 @@ fn findings(
 
 /// The paragraph for a check that failed, warned or left its suite untested. Otherwise empty.
 fn problem(
-    verdict: &Verdict,
+    report: &Report,
     judgement: &Judgement,
     strict: bool,
     command: &str,
     paint: impl Fn(&str, &str) -> String,
 ) -> String {
-    let component = &verdict.component;
+    let component = &report.component;
     let check = &judgement.check;
     let (label, findings) = match &judgement.outcome {
         Outcome::Failed(findings) => (paint(RED, "FAILED"), findings),
         Outcome::Warned(findings) => (paint(YELLOW, "WARNING"), findings),
-        Outcome::Skipped(reason) if verdict.is_untested(judgement) => {
+        Outcome::Skipped(reason) if report.is_untested(judgement) => {
             let label = paint(RED, "NOT TESTED");
             return format!("{label} {} of {component}: {reason}\n\n", check.id);
         }
-        Outcome::Passed(_) | Outcome::Skipped(_) => return String::new(),
+        Outcome::Passed(_) | Outcome::Skipped(_) | Outcome::NotApplicable(_) => {
+            return String::new();
+        }
     };
 
     let mut text = format!("{label} {} of {component}\n  {}\n", check.id, check.demand);
@@ -133,15 +119,15 @@ fn problem(
 }
 
 /// A table of components by suites, with the number of checks that passed.
-fn table(verdicts: &[Verdict], strict: bool) -> String {
-    let suites = suites(verdicts);
+fn table(reports: &[Report], strict: bool) -> String {
+    let suites = suites(reports);
     if suites.is_empty() {
         return String::new();
     }
 
-    let width = verdicts
+    let width = reports
         .iter()
-        .map(|verdict| verdict.component.chars().count())
+        .map(|report| report.component.chars().count())
         .max()
         .unwrap_or(0);
     let mut text = format!("{:width$}", "");
@@ -150,10 +136,10 @@ fn table(verdicts: &[Verdict], strict: bool) -> String {
     }
     text.push('\n');
 
-    for verdict in verdicts {
-        text += &format!("{:width$}", verdict.component);
+    for report in reports {
+        text += &format!("{:width$}", report.component);
         for suite in &suites {
-            let cell = cell(&verdict.counts(suite, strict));
+            let cell = cell(&report.counts(suite, strict));
             text += &format!("  {cell:>width$}", width = suite.len().max(5));
         }
         text.push('\n');
@@ -176,46 +162,46 @@ fn cell(counts: &Counts) -> String {
 }
 
 /// One line for each key provider.
-fn recipes(verdicts: &[Verdict]) -> String {
+fn recipes(reports: &[Report]) -> String {
     let mut text = String::new();
-    for verdict in verdicts {
-        if let Some(recipe) = verdict.recipe() {
-            text += &format!("key of {}: {recipe}\n", verdict.component);
+    for report in reports {
+        if let Some(recipe) = report.recipe() {
+            text += &format!("key of {}: {recipe}\n", report.component);
         }
     }
     text
 }
 
 /// One line for each component that has checks with nothing to test.
-fn not_applicable(verdicts: &[Verdict]) -> String {
+fn not_applicable(reports: &[Report]) -> String {
     let mut text = String::new();
-    for verdict in verdicts {
-        let ids = verdict.not_applicable().join(", ");
+    for report in reports {
+        let ids = report.not_applicable().join(", ");
         if !ids.is_empty() {
-            text += &format!("not applicable to {}: {ids}\n", verdict.component);
+            text += &format!("not applicable to {}: {ids}\n", report.component);
         }
     }
     text
 }
 
 /// How many components passed, in one line.
-pub(super) fn summary(verdicts: &[Verdict], strict: bool) -> String {
-    if verdicts.is_empty() {
+pub(super) fn summary(reports: &[Report], strict: bool) -> String {
+    if reports.is_empty() {
         return "no component to test".to_owned();
     }
 
-    let passing = verdicts.iter().filter(|verdict| verdict.passed(strict));
-    let skipped = verdicts
+    let passing = reports.iter().filter(|report| report.passed(strict));
+    let skipped = reports
         .iter()
-        .flat_map(Verdict::judgements)
+        .flat_map(Report::judgements)
         .map(|judgement| &judgement.outcome)
-        .filter(|outcome| matches!(outcome, Outcome::Skipped(_)) && !outcome.is_not_applicable());
+        .filter(|outcome| matches!(outcome, Outcome::Skipped(_)));
     let skipped = match skipped.count() {
         0 => String::new(),
         1 => "; 1 check was skipped".to_owned(),
         count => format!("; {count} checks were skipped"),
     };
 
-    let all = verdicts.len();
+    let all = reports.len();
     format!("{} of {all} components passed{skipped}", passing.count())
 }

@@ -1,9 +1,11 @@
 //! Checks that valid configurations build and invalid ones do not.
 
+use keyhost_config::syntax::Syntax;
+
 use crate::check::{Check, CheckResult, Finding, completed_cases};
 use crate::context::{Context, describe_result};
 use crate::skip::Skip;
-use crate::subject::{Failure, FailureKind, Settings, Syntax};
+use crate::subject::{Failure, FailureKind, Settings};
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(

@@ -1,10 +1,12 @@
 //! Checks that the case file has the cases that OpenTofu's suite requires.
 
-use crate::case::Cases;
+use keyhost_policy::descriptor::AttributeType;
+use keyhost_policy::kind::PluginKind;
+
+use crate::case::CaseFile;
 use crate::check::{Check, CheckResult, Finding, Gap, completed, not_applicable};
 use crate::context::Context;
 use crate::skip::Skip;
-use crate::subject::Kind;
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
@@ -49,20 +51,20 @@ pub(super) const CHECKS: &[Check] = &[
         },
     )
     .finds_gap(Gap::MissingCase)
-    .only(Kind::KeyProvider),
+    .only(PluginKind::KeyProvider),
     Check::new(
         "completeness/provide",
         "The case file has a [provide] section with attributes that the host can decode.",
         |context| decodes(context, "a provide case", context.provide_case()),
     )
-    .only(Kind::KeyProvider),
+    .only(PluginKind::KeyProvider),
     Check::new(
         "completeness/invalid-metadata",
         "A provider that stores metadata has a case with invalid metadata.",
         |context| metadata(context, false),
     )
     .finds_gap(Gap::MissingCase)
-    .only(Kind::KeyProvider)
+    .only(PluginKind::KeyProvider)
     .warns(),
     Check::new(
         "completeness/valid-metadata",
@@ -70,20 +72,20 @@ pub(super) const CHECKS: &[Check] = &[
         |context| metadata(context, true),
     )
     .finds_gap(Gap::MissingCase)
-    .only(Kind::KeyProvider)
+    .only(PluginKind::KeyProvider)
     .warns(),
     Check::new(
         "completeness/helper",
         "The case file has a [helper] section with attributes that the host can decode.",
         |context| decodes(context, "a helper case", context.helper_case()),
     )
-    .only(Kind::CredentialsHelper),
+    .only(PluginKind::CredentialsHelper),
     Check::new(
         "completeness/ephemeral",
         "The case file has an [ephemeral] section with attributes that the host can decode.",
         |context| decodes(context, "an ephemeral case", context.ephemeral_case()),
     )
-    .only(Kind::EphemeralResource),
+    .only(PluginKind::EphemeralResource),
 ];
 
 fn case_file(context: &Context<'_>) -> CheckResult {
@@ -95,14 +97,21 @@ fn case_file(context: &Context<'_>) -> CheckResult {
     completed(missing, "1 case file")
 }
 
-fn needs(context: &Context<'_>, expected: &str, has: impl Fn(&Cases) -> bool) -> CheckResult {
+fn needs(context: &Context<'_>, expected: &str, has: impl Fn(&CaseFile) -> bool) -> CheckResult {
     let has_case = has(context.cases()?);
     let missing = (!has_case).then(|| Finding::new("the case file", expected, "none"));
     completed(missing, expected)
 }
 
 fn invalid_build(context: &Context<'_>) -> CheckResult {
-    if !context.descriptor()?.takes_values {
+    // A boolean or a reference has no invalid value that a case could show.
+    let takes_values = context.descriptor()?.attributes.iter().any(|attribute| {
+        !matches!(
+            attribute.kind,
+            AttributeType::KeyProvider | AttributeType::Bool
+        )
+    });
+    if !takes_values {
         return not_applicable("the component has no attribute whose value can be invalid");
     }
 
@@ -125,7 +134,7 @@ fn decodes<T>(context: &Context<'_>, expected: &str, case: Result<T, Skip>) -> C
 /// Checks that there is a case with valid metadata, or with invalid metadata if `valid` is false.
 /// Only providers that store metadata need one.
 fn metadata(context: &Context<'_>, valid: bool) -> CheckResult {
-    let has_case = |cases: &Cases| {
+    let has_case = |cases: &CaseFile| {
         cases
             .metadata
             .iter()

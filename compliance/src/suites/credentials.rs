@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use keyhost_sandbox::observer::Outage;
+use keyhost_sandbox::plugins::credentials_helper::Change;
 use serde_json::Value;
 
 use super::variations::{intended_fallbacks, note_hidden_rejections, outage_traps};
@@ -22,7 +23,7 @@ use crate::check::{
 use crate::context::{Context, describe_result};
 use crate::interruption::{Interruption, OUTAGES};
 use crate::service::{Traffic, Variation};
-use crate::subject::{Change, Failure, Settings};
+use crate::subject::{Failure, Settings};
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
@@ -474,13 +475,8 @@ fn get_varied(
         .watch(variation, || get(context, settings, host))
 }
 
-/// Only keyhost's own sandbox (`hosted`) shows the suite a fetched token. If another program runs
-/// the helper, only the source is known, and the checks of fetched tokens are not applicable.
 fn get(context: &Context<'_>, settings: &Settings, host: &str) -> Result<Token, Failure> {
-    let (source, fetched) = match context.hosted {
-        Some(component) => component.token(settings, host)?,
-        None => (context.subject.answer(settings, host)?, None),
-    };
+    let (source, fetched) = context.subject.token(settings, host)?;
     Ok(Token { source, fetched })
 }
 

@@ -25,7 +25,7 @@ pub(super) const CHECKS: &[Check] = &[
 ];
 
 fn answers(context: &Context<'_>) -> CheckResult {
-    match &context.descriptor {
+    match context.subject.descriptor() {
         Ok(descriptor) => completed([], format!("{} {}", descriptor.id, descriptor.version)),
         Err(failure) => {
             let finding = Finding::new("describe", "a descriptor", failure.to_string());
@@ -37,10 +37,13 @@ fn answers(context: &Context<'_>) -> CheckResult {
 fn contract(context: &Context<'_>) -> CheckResult {
     let descriptor = context.descriptor()?;
     let breach = descriptor
-        .breach
-        .as_ref()
-        .map(|breach| Finding::new("describe", "a valid descriptor", breach));
-    completed(breach, format!("{} attributes", descriptor.attributes))
+        .check()
+        .err()
+        .map(|breach| Finding::new("describe", "a valid descriptor", breach.to_string()));
+    completed(
+        breach,
+        format!("{} attributes", descriptor.attributes.len()),
+    )
 }
 
 fn version(context: &Context<'_>) -> CheckResult {

@@ -24,9 +24,10 @@ use keyhost_sandbox::plugins::ephemeral_resource::own_state;
 use super::variations;
 use crate::check::{Check, CheckResult, Finding, completed, is_refusal, not_applicable};
 use crate::context::{Context, describe_result};
+use crate::hosted::{HostedEphemeral, Opened};
 use crate::recorded::{Cycle, Leases, Sequence};
 use crate::skip::Skip;
-use crate::subject::{Ephemeral, Failure, FailureKind, Opened, Settings};
+use crate::subject::{Failure, FailureKind, Settings};
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
@@ -239,7 +240,7 @@ fn require_closing(context: &Context<'_>) -> Result<(), Skip> {
 }
 
 fn foreign_private(context: &Context<'_>) -> CheckResult {
-    let resource = &*main_resource(context)?;
+    let resource = &main_resource(context)?;
     // The host adds to the private state, so take only the part that the component parses.
     let own = own_state(&opened(resource)?.lease.private).to_owned();
     let mut inputs = vec![
@@ -441,15 +442,12 @@ fn first_cycle<'a>(context: &'a Context<'_>) -> Result<&'a Cycle, Skip> {
 
 /// A new resource for the main block. This records the cycles first, because a service may lend
 /// only one lease at a time.
-fn main_resource<'a>(context: &Context<'a>) -> Result<Box<dyn Ephemeral + 'a>, Skip> {
+fn main_resource<'a>(context: &Context<'a>) -> Result<HostedEphemeral<'a>, Skip> {
     resource(context, &leases(context)?[0].settings)
 }
 
 /// A resource with an empty store. Dropping it closes the leases that are still open on the mock.
-fn resource<'a>(
-    context: &Context<'a>,
-    settings: &Settings,
-) -> Result<Box<dyn Ephemeral + 'a>, Skip> {
+fn resource<'a>(context: &Context<'a>, settings: &Settings) -> Result<HostedEphemeral<'a>, Skip> {
     let is_seeded = false;
     context
         .subject
@@ -457,12 +455,12 @@ fn resource<'a>(
         .map_err(|failure| Skip::Blocked(failure.to_string()))
 }
 
-fn opened(resource: &dyn Ephemeral) -> Result<Opened, Skip> {
+fn opened(resource: &HostedEphemeral<'_>) -> Result<Opened, Skip> {
     resource.open().map_err(|_| Skip::blocked(OPEN_FAILED))
 }
 
 /// Makes a call, and also returns whether it sent a request.
-fn with_request<T>(resource: &dyn Ephemeral, call: impl FnOnce() -> T) -> (T, bool) {
+fn with_request<T>(resource: &HostedEphemeral<'_>, call: impl FnOnce() -> T) -> (T, bool) {
     let before = resource.requests();
     let result = call();
     (result, resource.requests() > before)

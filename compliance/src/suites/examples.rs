@@ -10,6 +10,8 @@
 
 use std::cell::RefCell;
 
+use keyhost_policy::kind::PluginKind;
+use keyhost_sandbox::plugins::ephemeral_resource::Lease;
 use keyhost_secrets::crypto::kdf::Kdf;
 use serde_json::{Map, Value, json};
 
@@ -18,10 +20,10 @@ use crate::case::{Answer, Declaration};
 use crate::check::{Check, CheckResult, Finding, completed_cases, is_refusal, not_applicable};
 use crate::compare::{self, Difference};
 use crate::context::{Context, describe_result};
-use crate::hosted::{HostedComponent, without_position};
+use crate::hosted::{HostedEphemeral, HostedKms, without_position};
 use crate::kms::{Exchange, Replay, Server};
 use crate::simulation::Order;
-use crate::subject::{Ephemeral, Failure, Kind, Kms, Lease, Settings, Subject};
+use crate::subject::{Failure, Settings};
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
@@ -38,9 +40,6 @@ pub(super) const CHECKS: &[Check] = &[
 ];
 
 fn results(context: &Context<'_>) -> CheckResult {
-    let Some(component) = context.hosted else {
-        return not_applicable("only `Harness` runs examples");
-    };
     if context.service.is_simulated() {
         context.note("not covered: a real service, because every response came from the examples");
     }
@@ -48,7 +47,7 @@ fn results(context: &Context<'_>) -> CheckResult {
     let mut findings = Vec::new();
     for example in context.until_timeout(context.examples) {
         let case = format!("the example at line {}", example.line);
-        match run(context, component, example) {
+        match run(context, example) {
             Ok(Order::AsListed) => {}
             Ok(Order::Other) => context.note(&format!(
                 "{case} lists its requests in another order than the component sends them"
@@ -78,7 +77,6 @@ fn note_invalid_json(context: &Context<'_>, example: &Example) {
 }
 
 fn attributes(context: &Context<'_>) -> CheckResult {
-    // The probe has the component's attributes. It exists only in keyhost's own sandbox.
     let (Some(probe), Ok(main)) = (context.probe(), context.main_block()) else {
         return not_applicable("no example can run");
     };
@@ -97,7 +95,7 @@ fn attributes(context: &Context<'_>) -> CheckResult {
     let blocks: Vec<_> = context.example_blocks().collect();
 
     // A key provider's example cannot list HTTP requests.
-    if context.uses_network() && context.subject.kind() == Kind::KeyProvider {
+    if context.uses_network() && context.subject.kind() == PluginKind::KeyProvider {
         note_unvaried(context, &main, names);
         return not_applicable("no example can run");
     }
@@ -184,11 +182,7 @@ pub(super) enum Effect {
 
 /// Runs each example that overrides the attribute, with and without that override.
 pub(super) fn effect(context: &Context<'_>, attribute: &str) -> Effect {
-    let passes = |example: &Example| {
-        context
-            .hosted
-            .is_some_and(|component| run(context, component, example).is_ok())
-    };
+    let passes = |example: &Example| run(context, example).is_ok();
 
     let mut effect = Effect::NotShown;
     for example in context.until_timeout(context.examples) {
@@ -207,11 +201,8 @@ pub(super) fn effect(context: &Context<'_>, attribute: &str) -> Effect {
 }
 
 /// Runs an example. If it passes, returns whether its requests came in the listed order.
-fn run(
-    context: &Context<'_>,
-    component: &HostedComponent,
-    example: &Example,
-) -> Result<Order, Difference> {
+fn run(context: &Context<'_>, example: &Example) -> Result<Order, Difference> {
+    let component = context.subject;
     let settings = &context.example_block(example).map_err(invalid)?;
     component.build(settings).map_err(invalid)?;
 
@@ -232,7 +223,7 @@ fn run(
     // `play` responds from the example's `http` entries. `finish` then reports any request that
     // was unexpected or missing.
     match component.kind() {
-        Kind::KeyProvider => {
+        PluginKind::KeyProvider => {
             let expected = example.derives.as_ref().ok_or(lacks("`derives`"))?;
             let actual = component
                 .derivations(settings)
@@ -240,14 +231,14 @@ fn run(
             compare_derivations(expected, &actual)?;
             Ok(Order::AsListed)
         }
-        Kind::CredentialsHelper => {
+        PluginKind::CredentialsHelper => {
             let host = example.host.as_ref().ok_or(lacks("`host`"))?;
             let (result, script) = context
                 .service
                 .play(example, || component.token(settings, host));
             script.finish(compare_token(example, result))
         }
-        Kind::EphemeralResource => {
+        PluginKind::EphemeralResource => {
             if example.open.is_none() && example.fails.is_none() {
                 return Err(lacks("`open`"));
             }
@@ -255,7 +246,7 @@ fn run(
             let is_seeded = false;
             let (result, script) = context.service.play(example, || {
                 let resource = component.ephemeral(settings, is_seeded).map_err(invalid)?;
-                compare_lease(example, &*resource)
+                compare_lease(example, &resource)
             });
             script.finish(result)
         }
@@ -325,7 +316,7 @@ fn stated(object: Value) -> Map<String, Value> {
 
 /// Wraps and unwraps a key. The case file's parser ensures that there are exactly two `exchanges`.
 fn compare_round_trip(
-    kms: &dyn Kms,
+    kms: &HostedKms,
     settings: &Settings,
     exchanges: &[Exchange],
 ) -> Result<(), Difference> {
@@ -377,7 +368,7 @@ fn compare_token(
 
 /// Opens a lease, renews it if the example has `renew`, and closes it. Returning early leaves
 /// nothing open, because no server has issued the lease.
-fn compare_lease(example: &Example, resource: &dyn Ephemeral) -> Result<(), Difference> {
+fn compare_lease(example: &Example, resource: &HostedEphemeral<'_>) -> Result<(), Difference> {
     let Some(opened) = unless_failed("open", example.fails.as_ref(), resource.open())? else {
         return Ok(());
     };
@@ -419,7 +410,7 @@ fn compare_lease(example: &Example, resource: &dyn Ephemeral) -> Result<(), Diff
 }
 
 fn compare_times(
-    resource: &dyn Ephemeral,
+    resource: &HostedEphemeral<'_>,
     lease: &Lease,
     renew_in: &Option<Delay>,
     ends_in: &Option<Delay>,
@@ -431,7 +422,7 @@ fn compare_times(
     };
 
     let expected = json!({ "renew_in": renew_in, "ends_in": ends_in });
-    let actual = json!({ "renew_in": delay(lease.renew_at), "ends_in": delay(resource.ends_at()) });
+    let actual = json!({ "renew_in": delay(lease.renew_at), "ends_in": delay(lease.ends_at) });
     compare::listed("result", &stated(expected), &stated(actual))
 }
 

@@ -22,10 +22,11 @@ use serde_json::{Value, json};
 use crate::case::Declaration;
 use crate::check::{Check, CheckResult, Finding, Gap, completed, completed_cases, not_applicable};
 use crate::context::Context;
+use crate::hosted::{HostedKms, KmsFailure};
 use crate::kms::Server;
 use crate::mutate::Mutator;
 use crate::skip::Skip;
-use crate::subject::{FailureKind, Kms, KmsFailure, Settings};
+use crate::subject::{FailureKind, Settings};
 
 /// The minimum number of malformed variants to try for each object in the wrap response.
 const MINIMUM_VARIANTS: usize = 100;
@@ -136,7 +137,7 @@ fn version_in_url(url: &str) -> Option<&str> {
 
 /// Simulates a key rotation: returns the block with the next key version, if one of its attributes
 /// holds the `current` version.
-fn rotate(kms: &dyn Kms, settings: &Settings, current: &str) -> Option<Settings> {
+fn rotate(kms: &HostedKms, settings: &Settings, current: &str) -> Option<Settings> {
     let number: u64 = current.parse().ok()?;
     let next = number.checked_add(1)?;
 
@@ -252,7 +253,7 @@ fn malformed_responses(context: &Context<'_>) -> CheckResult {
 }
 
 /// The example response to a block's wrap request.
-fn wrap_response(kms: &dyn Kms, settings: &Settings) -> Result<Value, Skip> {
+fn wrap_response(kms: &HostedKms, settings: &Settings) -> Result<Value, Skip> {
     let example = RefCell::new(Value::Null);
     let record: Server<'_> = &|url, request| {
         let (status, body) = kms.replay().respond(url, request)?;
@@ -314,14 +315,14 @@ fn failing_responses(context: &Context<'_>) -> CheckResult {
     )
 }
 
-fn kms<'a>(context: &Context<'a>) -> Result<&'a dyn Kms, Skip> {
+fn kms<'a>(context: &Context<'a>) -> Result<&'a HostedKms, Skip> {
     context
         .subject
         .kms()
         .ok_or_else(|| Skip::blocked("not a KMS component"))
 }
 
-fn round_trip(kms: &dyn Kms, settings: &Settings, server: Server<'_>) -> Result<(), KmsFailure> {
+fn round_trip(kms: &HostedKms, settings: &Settings, server: Server<'_>) -> Result<(), KmsFailure> {
     let metadata = kms.wrap(settings, server)?.decision.metadata;
     kms.unwrap(settings, &metadata.unwrap_or_default(), server)
         .map(drop)
@@ -342,7 +343,7 @@ fn valid_cases(context: &Context<'_>) -> Result<Vec<(Settings, Option<String>)>,
     Ok([first].into_iter().chain(context.valid_cases()).collect())
 }
 
-fn description(kms: &dyn Kms, settings: &Settings) -> Result<Value, Skip> {
+fn description(kms: &HostedKms, settings: &Settings) -> Result<Value, Skip> {
     kms.description(settings)
         .ok_or_else(|| Skip::blocked("the provide case has no valid description"))
 }

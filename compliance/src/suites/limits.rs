@@ -1,8 +1,10 @@
 //! Checks the component's imports, memory and instruction count.
 
+use keyhost_policy::kind::PluginKind;
+
 use crate::check::{Check, CheckResult, Finding, completed};
 use crate::context::{Context, with_decryption_keys};
-use crate::subject::{Decision, Kind};
+use crate::subject::Decision;
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
@@ -16,13 +18,13 @@ pub(super) const CHECKS: &[Check] = &[
         "Each call stays within the suite's memory budget, 32 MiB by default, so that many instances can run in parallel.",
         |context| check(context, "bytes", context.options.memory, |used| used.memory),
     )
-    .only(Kind::KeyProvider),
+    .only(PluginKind::KeyProvider),
     Check::new(
         "limits/fuel",
         "Each call stays within the instruction budget, which by default is the host's limit.",
         |context| check(context, "instructions", context.options.fuel, |used| used.fuel),
     )
-    .only(Kind::KeyProvider),
+    .only(PluginKind::KeyProvider),
 ];
 
 fn imports(context: &Context<'_>) -> CheckResult {

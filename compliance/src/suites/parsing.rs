@@ -1,9 +1,10 @@
 //! Checks that valid blocks decode and invalid ones do not.
 
+use keyhost_config::syntax::Syntax;
+
 use crate::case::ParseCase;
 use crate::check::{Check, CheckResult, Finding, completed_cases};
 use crate::context::Context;
-use crate::subject::Syntax;
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(

@@ -19,13 +19,14 @@ mod traps;
 
 use std::collections::BTreeSet;
 
+use keyhost_policy::kind::PluginKind;
+
 use crate::case::Declaration;
 use crate::check::{Check, CheckResult, Finding, Gap, Requirement, not_applicable};
 use crate::context::Context;
 use crate::generator::{Budget, Exploration, Probe, Trial, TrialBlock};
 use crate::mutate::shape;
 use crate::skip::Skip;
-use crate::subject::Kind;
 
 pub(crate) use changed_block::attributes_that_select_the_key;
 pub(crate) use ciphertext::example_exchange;
@@ -59,25 +60,25 @@ pub(super) const CHECKS: &[Check] = &[
         "For every accepted block, the key has a new salt and depends on every secret.",
         |context| with_blocks(context, keys::may_encrypt),
     )
-    .only(Kind::KeyProvider),
+    .only(PluginKind::KeyProvider),
     Check::new(
         "generated/round-trip",
         "For every accepted block and any salt, the metadata reproduces the key.",
         |context| with_blocks(context, keys::round_trip),
     )
-    .only(Kind::KeyProvider),
+    .only(PluginKind::KeyProvider),
     Check::new(
         "generated/changed-block",
         "Data stays readable after an attribute changes: the cost, hash and length come from the metadata.",
         |context| with_blocks(context, changed_block::check),
     )
-    .only(Kind::KeyProvider),
+    .only(PluginKind::KeyProvider),
     Check::new(
         "generated/ciphertext",
         "The unwrap request always has the ciphertext exactly as the KMS returned it, and the same associated data (AAD) as the wrap request.",
         |context| with_blocks(context, ciphertext::check),
     )
-    .only(Kind::KeyProvider),
+    .only(PluginKind::KeyProvider),
 ];
 
 /// The maximum number of different failing blocks that a check reports.
@@ -107,11 +108,6 @@ struct DeclarableFinding {
 /// Runs a check, or skips it if no block can be generated.
 fn with_blocks(context: &Context<'_>, check: fn(&Generated<'_>) -> CheckResult) -> CheckResult {
     context.cases()?;
-    // A caller of the library may supply its own `Subject` instead of using `Harness`. A probe
-    // needs the component in the suite's own sandbox.
-    if !context.has_own_sandbox() {
-        return not_applicable("only `Harness` generates blocks");
-    }
 
     match Generated::of(context) {
         Some(generated) => check(&generated),

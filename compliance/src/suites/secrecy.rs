@@ -15,17 +15,20 @@ use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 
+use keyhost_policy::kind::PluginKind;
+use keyhost_sandbox::plugins::ephemeral_resource::Lease;
 use serde_json::{Map, Value};
 
 use super::variations;
 use crate::check::{Check, CheckResult, Finding, completed};
 use crate::context::{Context, with_decryption_keys};
+use crate::hosted::HostedEphemeral;
 use crate::interruption::{Interruption, OUTAGES, REJECTIONS};
 use crate::leak::{self, CREDENTIAL, Public};
 use crate::mutate::Mutator;
 use crate::service::{Variation, take_credentials};
 use crate::skip::Skip;
-use crate::subject::{Ephemeral, Failure, Kind, Lease, Settings};
+use crate::subject::{Failure, Settings};
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
@@ -245,7 +248,7 @@ enum Call {
 /// The calls for the component's kind, with their names for reports.
 fn list_calls(context: &Context<'_>, settings: &Settings) -> Result<Vec<(String, Call)>, Skip> {
     Ok(match context.subject.kind() {
-        Kind::CredentialsHelper => {
+        PluginKind::CredentialsHelper => {
             let (case, _) = context.helper_case()?;
             let mut hosts = BTreeSet::from(["example.com".to_owned()]);
             hosts.extend(case.answers.keys().cloned());
@@ -255,8 +258,8 @@ fn list_calls(context: &Context<'_>, settings: &Settings) -> Result<Vec<(String,
                 .map(|host| (format!("the token for {host}"), Call::Token { host }))
                 .collect()
         }
-        Kind::EphemeralResource => vec![("a lease".to_owned(), Call::Lease)],
-        Kind::KeyProvider => {
+        PluginKind::EphemeralResource => vec![("a lease".to_owned(), Call::Lease)],
+        PluginKind::KeyProvider => {
             // Without metadata, as after a failure, the second call only repeats the first.
             let stored = context
                 .subject
@@ -374,7 +377,7 @@ impl Call {
                 let is_seeded = true;
                 subject
                     .ephemeral(settings, is_seeded)
-                    .is_ok_and(|resource| seen.record_lease(context, channel, &*resource))
+                    .is_ok_and(|resource| seen.record_lease(context, channel, &resource))
             }
         };
         // `record_lease` counts the requests of `open` itself.
@@ -439,7 +442,7 @@ impl Observation {
         &mut self,
         context: &Context<'_>,
         channel: Channel,
-        resource: &dyn Ephemeral,
+        resource: &HostedEphemeral<'_>,
     ) -> bool {
         // A component that can read secrets may keep them in a lease's private state, because
         // `renew` and `close` must authenticate too. The host never shows that state.

@@ -22,12 +22,13 @@ mod requests;
 mod rollback;
 mod samples;
 
+use keyhost_policy::kind::PluginKind;
+
 use super::properties::{Generated, blocks_for_salts, example_exchange};
 use crate::check::{Check, CheckResult, Finding, Requirement, completed, not_applicable};
 use crate::context::{Context, Previous};
 use crate::generator::{Budget, KeySource, ObservedRequest, Probe, Salt, TrialBlock, Written};
 use crate::skip::Skip;
-use crate::subject::Kind;
 use requests::Tolerance;
 
 pub(super) const CHECKS: &[Check] = &[OLD_KEYS];
@@ -68,25 +69,15 @@ fn check(context: &Context<'_>) -> CheckResult {
     }
 
     match kind {
-        Kind::KeyProvider => compare_keys(previous, context),
-        Kind::EphemeralResource => outputs::check(previous, context),
-        Kind::CredentialsHelper => not_applicable("only key providers have stored data"),
+        PluginKind::KeyProvider => compare_keys(previous, context),
+        PluginKind::EphemeralResource => outputs::check(previous, context),
+        PluginKind::CredentialsHelper => not_applicable("only key providers have stored data"),
     }
 }
 
 fn compare_keys(previous: &Previous<'_>, context: &Context<'_>) -> CheckResult {
     let old = &previous.context;
     let samples = samples::compare_samples(old, context);
-
-    // A caller of the library may supply its own `Subject`. That has no probe, so neither
-    // configured nor generated blocks can run.
-    if !context.has_own_sandbox() {
-        let Compared { findings, count } = samples?;
-        if count == 0 {
-            return Err(Skip::blocked(NO_CASE));
-        }
-        return completed(findings, format!("{count} samples"));
-    }
 
     // The other blocks may be comparable even if the samples are not.
     let (samples, why_no_samples) = match samples {

@@ -11,10 +11,10 @@ pub fn descriptor() -> Descriptor {
     }
 }
 
-/// Exports a credentials helper with the given `get` function.
+/// Exports a credentials helper with the given functions.
 #[macro_export]
 macro_rules! faulty_helper {
-    ($get:item) => {
+    ($($function:item)*) => {
         struct Faulty;
 
         impl ::keyhost_guest::Plugin for Faulty {
@@ -26,7 +26,7 @@ macro_rules! faulty_helper {
         }
 
         impl ::keyhost_guest::CredentialsHelper for Faulty {
-            $get
+            $($function)*
         }
 
         ::keyhost_guest::export_credentials_helper!(Faulty);

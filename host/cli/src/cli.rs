@@ -516,9 +516,6 @@ pub(crate) struct Compliance {
     /// Run the component files with this grant; a configured component has those of its block
     #[arg(long, value_name = "GRANT", value_parser = ["secrets", "choose_keys", "network"])]
     pub(crate) grant: Vec<String>,
-    /// Alias for --grant secrets
-    #[arg(long, hide = true)]
-    pub(crate) reveal: bool,
     /// Grant network access to this loopback server, which is {{mock}} in case files
     #[arg(long, value_name = "URL")]
     pub(crate) mock: Option<Mock>,

@@ -24,7 +24,6 @@ use crate::generator::block::TrialBlock;
 use crate::generator::request::ObservedRequest;
 use crate::hosted::{self, HostedKms};
 use crate::kms::Exchange;
-use crate::subject::Kms;
 
 /// The length below which an attribute's value could appear in a response by chance.
 const SHORTEST_ECHO: usize = 3;

@@ -7,15 +7,17 @@
 //! The *main block* is that of the case file's `[ephemeral]` section. The service is the user's
 //! *mock* server, or else is simulated from the responses in the case file's examples.
 
+use keyhost_sandbox::plugins::ephemeral_resource::Lease;
 use serde_json::Value;
 
 use super::{is_renewable, resource, with_request};
 use crate::check::is_refusal;
 use crate::context::Context;
+use crate::hosted::HostedEphemeral;
 use crate::recorded::{BlockOrigin, Cycle, Leases, Sequence, Term};
 use crate::service::Variation;
 use crate::skip::Skip;
-use crate::subject::{Ephemeral, Failure, Lease, Settings};
+use crate::subject::{Failure, Settings};
 
 /// The maximum number of blocks whose leases are opened.
 const MAXIMUM_BLOCKS: usize = 16;
@@ -98,7 +100,7 @@ fn run_block(
     ] {
         // Forget the requests of earlier calls.
         context.service.take_unanswered();
-        let result = run_cycle(context, &*resource(context, &settings)?, sequence);
+        let result = run_cycle(context, &resource(context, &settings)?, sequence);
 
         if let Some(request) = context.service.take_unanswered() {
             context.note(&format!(
@@ -139,7 +141,7 @@ fn run_block(
 /// Fails only if `open` does. The failures of later calls are part of the recording.
 fn run_cycle(
     context: &Context<'_>,
-    resource: &dyn Ephemeral,
+    resource: &HostedEphemeral<'_>,
     sequence: Sequence,
 ) -> Result<Cycle, Failure> {
     // A closed lease must leave no record in the component's store.
@@ -186,7 +188,7 @@ fn run_cycle(
 
 /// Makes the renewals of a sequence. Each replaces `lease`, and adds its times to `terms`.
 fn renew(
-    resource: &dyn Ephemeral,
+    resource: &HostedEphemeral<'_>,
     sequence: Sequence,
     is_remote: bool,
     lease: &mut Lease,
@@ -204,7 +206,7 @@ fn renew(
         // Advance the clock to just before the lease is due, when it cannot have ended yet. A
         // service does not follow that clock, so a remote lease is renewed at once.
         if !is_remote {
-            let due = at.min(resource.ends_at().unwrap_or(at));
+            let due = at.min(lease.ends_at.unwrap_or(at));
             resource.set_now(due.saturating_sub(1).max(resource.now()));
         }
 
@@ -216,7 +218,11 @@ fn renew(
 }
 
 /// Renews a closed lease, and returns the result unless it is refused.
-fn revive(resource: &dyn Ephemeral, first: &Lease, last: &Lease) -> Option<Result<Lease, Failure>> {
+fn revive(
+    resource: &HostedEphemeral<'_>,
+    first: &Lease,
+    last: &Lease,
+) -> Option<Result<Lease, Failure>> {
     // A renewal may have damaged the private state, so the first one is tried too.
     let mut leases = vec![first, last];
     leases.dedup_by_key(|lease| &lease.private);

@@ -15,10 +15,11 @@ use super::{
 };
 use crate::check::{CheckResult, Finding, completed, not_applicable};
 use crate::context::Context;
+use crate::hosted::HostedEphemeral;
 use crate::interruption::{self, Interruption, OUTAGES};
 use crate::service::Variation;
 use crate::skip::Skip;
-use crate::subject::{Ephemeral, Failure};
+use crate::subject::Failure;
 use crate::suites::variations;
 
 pub(super) fn service_failure(context: &Context<'_>) -> CheckResult {
@@ -27,7 +28,7 @@ pub(super) fn service_failure(context: &Context<'_>) -> CheckResult {
     }
 
     let mut findings = interrupted_openings(context)?;
-    let resource = &*main_resource(context)?;
+    let resource = &main_resource(context)?;
     let mut fails =
         |name, call: &dyn Fn() -> _| fails_in_outages(resource, name, call, &mut findings);
     fails("opening", &|| resource.open().map(drop));
@@ -71,7 +72,7 @@ pub(super) fn service_failure(context: &Context<'_>) -> CheckResult {
 /// Makes a call during each outage, and adds a finding if it sends a request but returns no error.
 /// Returns whether the call failed properly: it sent a request, and caused no finding.
 fn fails_in_outages(
-    resource: &dyn Ephemeral,
+    resource: &HostedEphemeral<'_>,
     name: &str,
     call: &dyn Fn() -> Result<(), Failure>,
     findings: &mut Vec<Finding>,

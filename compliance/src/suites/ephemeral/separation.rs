@@ -16,9 +16,9 @@ use super::{
 };
 use crate::check::{CheckResult, Finding, completed, not_applicable};
 use crate::context::Context;
+use crate::hosted::{HostedEphemeral, Opened};
 use crate::service::Variation;
 use crate::skip::Skip;
-use crate::subject::{Ephemeral, Opened};
 
 pub(super) fn fresh(context: &Context<'_>) -> CheckResult {
     // Without a mock, the case file's examples give every `open` the same response.
@@ -26,7 +26,7 @@ pub(super) fn fresh(context: &Context<'_>) -> CheckResult {
         return Err(Skip::Blocked(format!("two leases at once, {NEEDS_STATE}")));
     }
 
-    let resource = &*main_resource(context)?;
+    let resource = &main_resource(context)?;
     let first = opened(resource)?;
     if first.lease.renew_at.is_none() {
         return separate_revocations(context, resource, &first);
@@ -68,7 +68,7 @@ pub(super) fn fresh(context: &Context<'_>) -> CheckResult {
 /// Without renewals, only the requests of `close` show whether two leases are really one.
 fn separate_revocations(
     context: &Context<'_>,
-    resource: &dyn Ephemeral,
+    resource: &HostedEphemeral<'_>,
     first: &Opened,
 ) -> CheckResult {
     // The recording of an earlier lease shows which requests `open` and `close` send.
@@ -109,7 +109,7 @@ fn separate_revocations(
 }
 
 /// A service may lend only one lease at a time, so a failure only skips the check.
-fn second_lease(resource: &dyn Ephemeral) -> Result<Opened, Skip> {
+fn second_lease(resource: &HostedEphemeral<'_>) -> Result<Opened, Skip> {
     resource.open().map_err(|failure| {
         Skip::Blocked(format!(
             "two leases cannot be open at once: {}",

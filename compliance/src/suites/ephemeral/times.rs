@@ -71,7 +71,7 @@ pub(super) fn maximum_lifetime(context: &Context<'_>) -> CheckResult {
     };
 
     let start = Instant::now();
-    let resource = &*main_resource(context)?;
+    let resource = &main_resource(context)?;
     let mut lease = opened(resource)?.lease;
     let end = resource.now().saturating_add(maximum);
     let is_remote = resource.requests() > 0;
@@ -146,7 +146,7 @@ fn shorter_leases(context: &Context<'_>, duration: &GrantedDuration, zone: i32) 
     let usual_term = |call: usize| usual_cycles.iter().find_map(|cycle| cycle.terms.get(call));
 
     let start = Instant::now();
-    let resource = &*main_resource(context)?;
+    let resource = &main_resource(context)?;
 
     let mut findings = Vec::new();
     // The lease's private state, once it is open.

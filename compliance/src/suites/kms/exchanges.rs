@@ -13,9 +13,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{description, incomplete, kms, round_trip, valid_cases};
 use crate::check::{CheckResult, Finding, completed, not_applicable};
 use crate::context::Context;
+use crate::hosted::HostedKms;
 use crate::kms::{Exchange, Server};
 use crate::skip::Skip;
-use crate::subject::{Failure, Kms, Settings};
+use crate::subject::{Failure, Settings};
 
 pub(super) fn requests(context: &Context<'_>) -> CheckResult {
     let kms = kms(context)?;
@@ -68,7 +69,7 @@ struct BrokenTrip {
 }
 
 impl ExchangeUsage {
-    fn record(context: &Context<'_>, kms: &dyn Kms) -> Result<Self, Skip> {
+    fn record(context: &Context<'_>, kms: &HostedKms) -> Result<Self, Skip> {
         let mut usage = Self::default();
 
         let (_, settings) = context.provide_case()?;
@@ -157,7 +158,7 @@ struct SentRequests {
 }
 
 /// Makes a call to which the exchanges respond, and also returns what it sent.
-fn watch<T>(kms: &dyn Kms, call: impl FnOnce(Server<'_>) -> T) -> (T, SentRequests) {
+fn watch<T>(kms: &HostedKms, call: impl FnOnce(Server<'_>) -> T) -> (T, SentRequests) {
     let all = &kms.replay().exchanges;
     let sent = RefCell::new(SentRequests::default());
 
@@ -253,7 +254,12 @@ struct EncodedCase {
 
 impl EncodedCase {
     /// Only the requests matter here, so a call may fail.
-    fn record(kms: &dyn Kms, settings: &Settings, metadata: Option<&str>, encoding: &str) -> Self {
+    fn record(
+        kms: &HostedKms,
+        settings: &Settings,
+        metadata: Option<&str>,
+        encoding: &str,
+    ) -> Self {
         let (_, sent) = watch(kms, |server| round_trip(kms, settings, server));
         let mut reached = BTreeSet::from_iter(sent.matched);
 

@@ -12,10 +12,11 @@
 use super::{incomplete, kms, round_trip};
 use crate::check::{Check, CheckResult, Finding, completed, not_applicable};
 use crate::context::Context;
-use crate::subject::{Kms, KmsFailure, Settings};
+use crate::hosted::{HostedKms, KmsFailure};
+use crate::subject::Settings;
 
 /// The rest of a rule's check, after a round trip has succeeded.
-type Conclusion = fn(&Context<'_>, &dyn Kms, &Settings) -> Result<Use, KmsFailure>;
+type Conclusion = fn(&Context<'_>, &HostedKms, &Settings) -> Result<Use, KmsFailure>;
 
 /// Whether a component uses the feature that a rule restricts. If not, the check is not applicable,
 /// for the given reason.
@@ -128,7 +129,7 @@ fn violation(id: &str, error: KmsFailure) -> CheckResult {
 }
 
 /// Only `kms-provider-v2` returns JSON. The first interface, `kms-provider`, has typed records.
-fn description(_: &Context<'_>, kms: &dyn Kms, _: &Settings) -> Result<Use, KmsFailure> {
+fn description(_: &Context<'_>, kms: &HostedKms, _: &Settings) -> Result<Use, KmsFailure> {
     if kms.is_first_interface() {
         return Ok(Use::Unused("the component implements the first interface"));
     }
@@ -136,7 +137,11 @@ fn description(_: &Context<'_>, kms: &dyn Kms, _: &Settings) -> Result<Use, KmsF
 }
 
 /// A field name that keyhost does not know is no violation, but each operator must confirm it.
-fn key_field(context: &Context<'_>, kms: &dyn Kms, settings: &Settings) -> Result<Use, KmsFailure> {
+fn key_field(
+    context: &Context<'_>,
+    kms: &HostedKms,
+    settings: &Settings,
+) -> Result<Use, KmsFailure> {
     if let Some(name) = kms.unknown_key_field(settings) {
         context.note(&format!(
             "operators must confirm the key field with `keyhost pin --allow-key-field {name}`; say so in your README"
@@ -146,12 +151,12 @@ fn key_field(context: &Context<'_>, kms: &dyn Kms, settings: &Settings) -> Resul
 }
 
 /// For the first interface, a round trip does not show whether the unwrap request names the key.
-fn key_is_named(_: &Context<'_>, kms: &dyn Kms, settings: &Settings) -> Result<Use, KmsFailure> {
+fn key_is_named(_: &Context<'_>, kms: &HostedKms, settings: &Settings) -> Result<Use, KmsFailure> {
     kms.check_key_is_named(settings)?;
     Ok(Use::Used)
 }
 
-fn key_id(_: &Context<'_>, kms: &dyn Kms, settings: &Settings) -> Result<Use, KmsFailure> {
+fn key_id(_: &Context<'_>, kms: &HostedKms, settings: &Settings) -> Result<Use, KmsFailure> {
     let description = kms.description(settings).unwrap_or_default();
     if description["key_id"].is_null() {
         return Ok(Use::Unused("the description has no key_id"));
@@ -159,7 +164,7 @@ fn key_id(_: &Context<'_>, kms: &dyn Kms, settings: &Settings) -> Result<Use, Km
     Ok(Use::Used)
 }
 
-fn signer(_: &Context<'_>, kms: &dyn Kms, settings: &Settings) -> Result<Use, KmsFailure> {
+fn signer(_: &Context<'_>, kms: &HostedKms, settings: &Settings) -> Result<Use, KmsFailure> {
     let description = kms.description(settings).unwrap_or_default();
     // These must be the schemes of `check_requests` in the host's `kms/credentials/signer.rs`.
     match description["authentication"].as_str() {

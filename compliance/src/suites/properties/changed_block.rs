@@ -22,13 +22,14 @@ mod with_mock;
 
 use std::collections::BTreeSet;
 
+use keyhost_policy::kind::PluginKind;
+
 use super::{DeclarableFinding, Generated, list_names};
 use crate::case::Declaration;
 use crate::check::{CheckResult, Finding, completed, not_applicable};
 use crate::context::Context;
 use crate::generator::Budget;
 use crate::recorded::Changes;
-use crate::subject::Kind;
 
 /// The budget for all offline edits, in cheap calls of the component.
 const BUDGET: u64 = 1_500;
@@ -135,7 +136,7 @@ pub(super) fn changes_of_blocks<'a>(generated: &'a Generated<'_>) -> &'a Changes
         .recorded
         .changes
         .get_or_init(|| match generated.context.subject.kind() {
-            Kind::KeyProvider => try_all_edits(generated),
+            PluginKind::KeyProvider => try_all_edits(generated),
             _ => Changes::default(),
         })
 }

@@ -27,7 +27,7 @@ use crate::generator::{Budget, Probe, Refusal, Trial, TrialBlock, unquoted};
 use crate::leak::{MINIMUM_LENGTH, contains_whole};
 use crate::mutate::Mutator;
 use crate::service::Variation;
-use crate::subject::{Kind, Settings};
+use crate::subject::Settings;
 use crate::suites::examples::{self, Effect};
 use crate::suites::variations::ExampleSecret;
 
@@ -234,16 +234,16 @@ fn is_in_later_request(context: &Context<'_>, attribute: &Attribute) -> bool {
 fn send_requests(context: &Context<'_>, settings: &Settings) {
     let subject = context.subject;
     match subject.kind() {
-        Kind::KeyProvider => {
+        PluginKind::KeyProvider => {
             let _ = subject.decide(settings, None);
         }
-        Kind::EphemeralResource => {
+        PluginKind::EphemeralResource => {
             let is_seeded = false;
             if let Ok(resource) = subject.ephemeral(settings, is_seeded) {
                 let _ = resource.open();
             }
         }
-        Kind::CredentialsHelper => {
+        PluginKind::CredentialsHelper => {
             if let Ok((case, _)) = context.helper_case()
                 && let Some((host, _)) = case
                     .answers

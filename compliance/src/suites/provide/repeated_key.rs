@@ -13,7 +13,6 @@ use serde_json::Value;
 use super::finding;
 use crate::check::Finding;
 use crate::context::Context;
-use crate::hosted::HostedComponent;
 use crate::leak::{MINIMUM_LENGTH, contains_whole};
 use crate::service::{Traffic, Variation};
 use crate::subject::{Provided, Settings};
@@ -22,8 +21,7 @@ const NOTE: &str = "two new keys were equal, so all states and plans share one k
 
 /// Requests a second new key for the `[provide]` block, and compares it with the `first`.
 pub(super) fn check(context: &Context<'_>, first: &Provided) -> Option<Finding> {
-    let chooses_keys = |hosted: &HostedComponent| hosted.component().grants().choose_keys;
-    if !context.uses_network() && !context.hosted.is_some_and(chooses_keys) {
+    if !context.uses_network() && !context.subject.component().grants().choose_keys {
         return None;
     }
 
@@ -92,8 +90,7 @@ fn stores_own_salt(
     provided: &Provided,
     traffic: &Traffic,
 ) -> bool {
-    // Only keyhost's own sandbox (`hosted`) shows the salts of a key's derivations.
-    let (Some(hosted), Some(metadata)) = (context.hosted, &provided.decision.metadata) else {
+    let Some(metadata) = &provided.decision.metadata else {
         return false;
     };
 
@@ -105,7 +102,7 @@ fn stores_own_salt(
         .map(Value::to_string)
         .collect();
 
-    let derivations = hosted.derivations(settings).unwrap_or_default();
+    let derivations = context.subject.derivations(settings).unwrap_or_default();
     derivations.iter().any(|kdf| {
         let salt = &kdf.salt;
         // `contains_whole` also finds encodings such as base64. A short salt would match by chance.

@@ -9,15 +9,16 @@
 
 use std::collections::BTreeMap;
 
+use keyhost::key_provider::kms::StoredParts;
 use serde_json::Value;
 
 use super::Compared;
 use crate::check::{Finding, completed};
 use crate::context::{Context, with_decryption_keys};
 use crate::generator::unquoted;
-use crate::kms::StoredParts;
+use crate::hosted::HostedKms;
 use crate::skip::Skip;
-use crate::subject::{FailureKind, Kms, Settings};
+use crate::subject::{FailureKind, Settings};
 
 /// Metadata that the writer can read, and the attributes of the block that it belongs to.
 struct Sample<'a> {
@@ -155,13 +156,15 @@ fn compare(writer: &Context<'_>, reader: &Context<'_>, sample: &Sample<'_>) -> O
 /// Returns `None` if either release rejects its block or has no valid description of its service,
 /// or if the writer itself rejects the metadata.
 fn compare_requests(
-    writer: &dyn Kms,
+    writer: &HostedKms,
     before: &Settings,
-    reader: &dyn Kms,
+    reader: &HostedKms,
     after: &Settings,
     metadata: &str,
 ) -> Option<Recovery> {
-    let StoredParts { fields, version } = writer.stored_parts(before, metadata)?.ok()?;
+    let StoredParts {
+        fields, version, ..
+    } = writer.stored_parts(before, metadata)?.ok()?;
     let kept = match reader.stored_parts(after, metadata)? {
         Ok(kept) => kept,
         Err(failure) => return Some(Recovery::Lost(failure.to_string())),

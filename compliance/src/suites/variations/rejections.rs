@@ -6,13 +6,13 @@
 //! or token that does not exist. Only the author knows, so this is never a failure, and a successful
 //! example with the status removes the note.
 
+use keyhost_policy::kind::PluginKind;
 use keyhost_sandbox::observer::Outage;
 
 use super::revocation;
 use super::run::Run;
 use crate::context::Context;
 use crate::interruption::REJECTIONS;
-use crate::subject::Kind;
 
 /// Adds the note to the running check.
 ///
@@ -42,7 +42,7 @@ pub(crate) fn note_hidden_rejections(
     }
 
     let (call, consequence) = match context.subject.kind() {
-        Kind::EphemeralResource => ("close", "the credential may stay valid unnoticed"),
+        PluginKind::EphemeralResource => ("close", "the credential may stay valid unnoticed"),
         _ => ("get", "the user does not learn that access was denied"),
     };
     context.note(&format!(

@@ -3,13 +3,15 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use keyhost_policy::kind::PluginKind;
 use serde_json::{Map, Value};
 
 use crate::case::example::Example;
 use crate::check::is_refusal;
 use crate::context::Context;
+use crate::hosted::HostedEphemeral;
 use crate::service::{Traffic, Variation, take_credentials};
-use crate::subject::{Ephemeral, Failure, Kind, Settings};
+use crate::subject::{Failure, Settings};
 
 /// One run of an example.
 pub(super) struct Run {
@@ -75,22 +77,27 @@ impl Calls {
         let subject = context.subject;
         let mut calls = Self::default();
         match subject.kind() {
-            Kind::KeyProvider => return None,
-            Kind::CredentialsHelper => {
+            PluginKind::KeyProvider => return None,
+            PluginKind::CredentialsHelper => {
                 let host = example.host.as_ref()?;
                 calls.answer = calls
                     .record(context, "get", || subject.answer(settings, host))
                     .ok();
             }
-            Kind::EphemeralResource => {
+            PluginKind::EphemeralResource => {
                 let resource = subject.ephemeral(settings, false).ok()?;
-                calls.record_lease(context, example, &*resource);
+                calls.record_lease(context, example, &resource);
             }
         }
         Some(calls)
     }
 
-    fn record_lease(&mut self, context: &Context<'_>, example: &Example, resource: &dyn Ephemeral) {
+    fn record_lease(
+        &mut self,
+        context: &Context<'_>,
+        example: &Example,
+        resource: &HostedEphemeral<'_>,
+    ) {
         let opened = self.record(context, "open", || resource.open());
         self.has_open_returned_error = is_refusal(&opened);
         let Ok(opened) = opened else {

@@ -6,8 +6,8 @@ use std::path::Path;
 use std::slice;
 use std::sync::Arc;
 
-use keyhost_compliance::case::Cases;
-use keyhost_compliance::report::{Details, in_toto, json, junit, markdown, text};
+use keyhost_compliance::case::CaseFile;
+use keyhost_compliance::report::{in_toto, json, junit, markdown, text};
 use keyhost_compliance::runner::{self, Options};
 use keyhost_compliance::{Grant, Harness, Report};
 use keyhost_config::components::ComponentConfig;
@@ -24,7 +24,7 @@ use operands::{Operands, Subject};
 /// Runs the compliance suite on components, and writes the report.
 pub(crate) fn run(global: &Global, command: &Compliance) -> anyhow::Result<()> {
     if command.schema {
-        return files::print_json(&Cases::schema());
+        return files::print_json(&CaseFile::schema());
     }
 
     let results = test(global, command)?;
@@ -39,13 +39,10 @@ pub(crate) fn run(global: &Global, command: &Compliance) -> anyhow::Result<()> {
         );
     }
 
-    if results.iter().any(|tested| tested.verdict.result.is_err()) {
+    if results.iter().any(|tested| tested.result.is_err()) {
         return Err(NotCompliant::Refused.into());
     }
-    if !results
-        .iter()
-        .all(|tested| tested.verdict.passed(command.strict))
-    {
+    if !results.iter().all(|tested| tested.passed(command.strict)) {
         return Err(NotCompliant::Failed.into());
     }
     Ok(())
@@ -53,7 +50,7 @@ pub(crate) fn run(global: &Global, command: &Compliance) -> anyhow::Result<()> {
 
 /// Whether a file failed only because its case file has gaps.
 fn lacks_only_cases(report: &Report) -> bool {
-    let failed = report.verdict.failed_checks(false);
+    let failed = report.failed_checks(false);
     report.block_grants().is_none()
         && report.cases_sha256.is_some()
         && !failed.is_empty()
@@ -76,13 +73,18 @@ pub(super) fn test(global: &Global, command: &Compliance) -> anyhow::Result<Vec<
         for report in reports.iter().filter(|report| report.needs_mock) {
             stderr::warning(&message!(
                 "{} makes HTTP requests, which fail without `--mock http://127.0.0.1:PORT`",
-                report.verdict.component,
+                report.component,
                 help = "a helper or lease needs no mock if its case file has an [[example]] with `http`"
             ));
         }
         reports
     });
-    Ok(reports.concat())
+
+    let mut reports = reports.concat();
+    for report in &mut reports {
+        report.rerun_flags = rerun_flags(command);
+    }
+    Ok(reports)
 }
 
 #[cfg(feature = "oci")]
@@ -141,7 +143,7 @@ fn grants(command: &Compliance) -> Vec<Grant> {
     let has = |grant: &str| command.grant.iter().any(|name| name == grant);
 
     let mut grants = Vec::new();
-    if has("secrets") || command.reveal {
+    if has("secrets") {
         grants.push(Grant::Secrets);
     }
     if has("choose_keys") {
@@ -155,10 +157,7 @@ fn grants(command: &Compliance) -> Vec<Grant> {
 
 /// The flags that repeat this run's grants, mock, earlier release, seed, memory and fuel.
 fn rerun_flags(command: &Compliance) -> Vec<String> {
-    let mut grants: Vec<_> = command.grant.iter().map(String::as_str).collect();
-    if command.reveal {
-        grants.push("secrets");
-    }
+    let grants: Vec<_> = command.grant.iter().map(String::as_str).collect();
     flags_with(command, &grants)
 }
 
@@ -195,19 +194,13 @@ fn flags_with(command: &Compliance, grants: &[&str]) -> Vec<String> {
 fn write_report(command: &Compliance, results: &[Report]) -> anyhow::Result<()> {
     let coloured = command.output.is_none() && color::is_enabled(&std::io::stdout());
     let strict = command.strict;
-    let verdicts: Vec<_> = results
-        .iter()
-        .map(|tested| tested.verdict.clone())
-        .collect();
-    let mut details = Details::of(results);
-    details.flags = rerun_flags(command);
 
     let pretty = |value: Value| format!("{value:#}\n");
     let report = match command.format {
-        ReportFormat::Text => text::render_with(&verdicts, strict, coloured, &details),
-        ReportFormat::Json => pretty(json::render_with(&verdicts, strict, &details)),
-        ReportFormat::Junit => junit::render_with(&verdicts, strict, &details)?,
-        ReportFormat::Markdown => markdown::render_with(&verdicts, strict, &details),
+        ReportFormat::Text => text::render(results, strict, coloured),
+        ReportFormat::Json => pretty(json::render(results, strict)),
+        ReportFormat::Junit => junit::render(results, strict)?,
+        ReportFormat::Markdown => markdown::render(results, strict),
         ReportFormat::InToto => results
             .iter()
             .map(|tested| pretty(predicate(command, tested)))
@@ -220,7 +213,7 @@ fn write_report(command: &Compliance, results: &[Report]) -> anyhow::Result<()> 
     if command.format != ReportFormat::Text || !files::is_standard_stream(path) {
         // A CI job's log would otherwise not say what failed, or why.
         for tested in results {
-            if !tested.verdict.passed(strict) {
+            if !tested.passed(strict) {
                 stderr::note(&failure(command, tested));
             }
         }
@@ -230,18 +223,15 @@ fn write_report(command: &Compliance, results: &[Report]) -> anyhow::Result<()> 
 
 /// A component's findings, and a line that names the checks that it failed.
 fn failure(command: &Compliance, report: &Report) -> String {
-    let verdict = &report.verdict;
-    let mut details = Details::of(slice::from_ref(report));
-    details.flags = rerun_flags(command);
-    let findings = text::plain_findings(slice::from_ref(verdict), command.strict, &details);
+    let findings = text::plain_findings(slice::from_ref(report), command.strict);
 
-    let checks = verdict.failed_checks(command.strict);
+    let checks = report.failed_checks(command.strict);
     let reason = if checks.is_empty() {
         "could not be tested".to_owned()
     } else {
         checks.join(", ")
     };
-    format!("{findings}failed: {}: {reason}", verdict.component)
+    format!("{findings}failed: {}: {reason}", report.component)
 }
 
 fn predicate(command: &Compliance, report: &Report) -> Value {
@@ -261,5 +251,5 @@ fn predicate(command: &Compliance, report: &Report) -> Value {
     if let Some(responses) = report.responses {
         settings["responses"] = responses.name().into();
     }
-    in_toto::render(&report.verdict, command.strict, &inputs, &settings)
+    in_toto::render(report, command.strict, &inputs, &settings)
 }

@@ -180,22 +180,27 @@ const ROWS: [Row; 34] = [
 
 const HELPER: &str = "[helper]\nanswers = { \"example.com\" = \"stored\" }\n";
 
-const HELPER_ROWS: [Row; 4] = [
+const READ_ONLY: Option<(&str, &str)> = Some(("[helper]\n", "[helper]\nread_only = true\n"));
+
+const HELPER_ROWS: [Row; 7] = [
     ("helper_no_fault", None, ""),
     (
         "helper_no_fault",
         Some(("= \"stored\"", "= \"configured\"")),
         "credentials/answers",
     ),
+    ("helper_no_fault", READ_ONLY, "credentials/changes"),
+    ("helper_refuses_changes", READ_ONLY, ""),
     (
-        "helper_no_fault",
-        Some(("[helper]\n", "[helper]\nread_only = true\n")),
+        "helper_refuses_without_reason",
+        READ_ONLY,
         "credentials/changes",
     ),
+    ("helper_traps_on_change", READ_ONLY, "credentials/changes"),
     ("helper_no_fault", Some((HELPER, "")), "completeness/helper"),
 ];
 
-const EPHEMERAL_ROWS: [Row; 13] = [
+const EPHEMERAL_ROWS: [Row; 15] = [
     ("ephemeral_no_fault", None, ""),
     (
         "missing_output",
@@ -211,6 +216,8 @@ const EPHEMERAL_ROWS: [Row; 13] = [
     ("renews_after_the_end", None, "ephemeral/renew-at"),
     ("forgets_to_renew", None, "ephemeral/renews"),
     ("renews_for_ever", None, "ephemeral/maximum-lifetime"),
+    ("traps_after_the_end", None, "ephemeral/maximum-lifetime"),
+    ("loops_after_closing", None, "ephemeral/closed-is-closed"),
     ("fails_to_close", None, "ephemeral/closes"),
     ("fails_to_close_again", None, "ephemeral/closes-again"),
     ("closes_nothing", None, "ephemeral/closed-is-closed"),
@@ -249,7 +256,7 @@ fn every_check_that_a_guest_can_fail_has_a_guest_that_fails_it() {
     let checks = runner::checks();
     let uncovered: Vec<_> = checks
         .iter()
-        .filter(|check| check.tests_component())
+        .filter(|check| check.tests_component)
         .map(|check| check.id)
         .filter(|id| !failed.contains(id))
         .filter(|id| !transcripts.contains(&format!("FAILED {id} of")))
@@ -380,7 +387,7 @@ fn a_failed_assertion_of_the_library_shows_the_report() {
 #[test]
 fn the_library_does_not_pass_a_missing_component() {
     let report = Harness::new().expect("harness").test("missing.wasm");
-    assert!(!report.verdict.passed(false));
+    assert!(!report.passed(false));
     assert!(
         report
             .to_string()

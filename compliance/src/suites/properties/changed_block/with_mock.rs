@@ -60,7 +60,7 @@ struct MainData<'a> {
 impl<'a> MainData<'a> {
     /// Returns `None` if the main block does not work with a mock, which other checks report.
     fn write(generated: &'a Generated<'a>) -> Option<Self> {
-        let probe = generated.probe.with_mock(generated.context.hosted?)?;
+        let probe = generated.probe.with_mock(generated.context.subject)?;
         let block = &generated.main.block;
 
         // The first key only shows whether new keys repeat.

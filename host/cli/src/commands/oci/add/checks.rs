@@ -78,7 +78,7 @@ pub(super) fn run_suite(
         ensure!(!tested.needs_mock, needs_mock());
 
         files::print(summarize(&tested)?)?;
-        if let Some(recipe) = tested.verdict.recipe() {
+        if let Some(recipe) = tested.recipe() {
             let whose = if command.cases.is_some() {
                 "your"
             } else {
@@ -89,7 +89,7 @@ pub(super) fn run_suite(
 
         let fails_on_warnings = false;
         ensure!(
-            tested.verdict.passed(fails_on_warnings),
+            tested.passed(fails_on_warnings),
             message!("the component failed the compliance suite", help = "{help}")
         );
 
@@ -138,7 +138,6 @@ pub(super) fn describe_generated(finding: &Finding) -> Option<Message> {
 /// A short form of the suite's report: the totals, and the details that the user must see.
 fn summarize(report: &Report) -> anyhow::Result<String> {
     let results = report
-        .verdict
         .result
         .as_ref()
         .map_err(|cause| anyhow!("cannot run the compliance suite: {cause}"))?;
@@ -147,11 +146,11 @@ fn summarize(report: &Report) -> anyhow::Result<String> {
     let mut details = String::new();
     for result in results {
         let (label, findings): (_, &[_]) = match &result.outcome {
-            Outcome::Passed(_) if !result.check.tests_component() => continue,
+            Outcome::Passed(_) if !result.check.tests_component => continue,
             Outcome::Passed(_) => ("passed", &[]),
             Outcome::Warned(findings) => ("warned", findings),
             Outcome::Failed(findings) => ("failed", findings.get(..1).unwrap_or_default()),
-            outcome if outcome.is_not_applicable() => ("not applicable", &[]),
+            Outcome::NotApplicable(_) => ("not applicable", &[]),
             Outcome::Skipped(_) => ("skipped", &[]),
         };
         labels.push(label);
@@ -173,7 +172,7 @@ fn summarize(report: &Report) -> anyhow::Result<String> {
     }
 
     for note in &report.notes {
-        if !note.repeats_selects_key() {
+        if !note.repeats_selects_key {
             details += &format!("  note: {}\n", note.text);
         }
     }

@@ -268,7 +268,7 @@ fn judge_upgrade(
     } = replacement;
 
     match outcome {
-        _ if is_resource && outcome.is_not_applicable() => Ok(()),
+        Outcome::NotApplicable(_) if is_resource => Ok(()),
         Outcome::Passed(blocks) if is_resource => files::print(format!(
             "The new release has the same deterministic outputs ({blocks}).\n"
         )),
@@ -304,7 +304,7 @@ fn judge_upgrade(
                 help = "otherwise add this release with another --name, keep \"{name}\" as a fallback and run `keyhost rekey`; see docs/reference/components.md#rolling-back"
             ))
         }
-        Outcome::Skipped(reason) => {
+        Outcome::Skipped(reason) | Outcome::NotApplicable(reason) => {
             let message = if is_resource {
                 "cannot compare the outputs of the two releases"
             } else {
