@@ -63,11 +63,7 @@ fn describe(bencher: Bencher<'_, '_>, allocation: Allocation) {
 fn provide(bencher: Bencher<'_, '_>, allocation: Allocation) {
     let component = loaded(allocation);
     let block = guests::static_block();
-    bencher.bench(|| {
-        component
-            .provide_recipe(&block, None, false, None)
-            .expect("keys")
-    });
+    bencher.bench(|| component.provide(&block, false, None).expect("keys"));
 }
 
 #[divan::bench(args = ALLOCATIONS)]
@@ -75,9 +71,5 @@ fn provide_with_metadata(bencher: Bencher<'_, '_>, allocation: Allocation) {
     let component = loaded(allocation);
     let block = guests::static_block();
     let metadata = Some(r#"{"magic":"Hello world!"}"#);
-    bencher.bench(|| {
-        component
-            .provide_recipe(&block, None, false, metadata)
-            .expect("keys")
-    });
+    bencher.bench(|| component.provide(&block, false, metadata).expect("keys"));
 }

@@ -119,7 +119,7 @@ impl Advice {
         }
 
         let runs_beside_file = self.entered.is_some();
-        self.complete_help(&finding.explain_with(runs_beside_file, in_shell))
+        self.complete_help(&finding.message(runs_beside_file, in_shell))
     }
 
     /// The commands for some findings decrypt or encrypt a file. They need the key of the file's

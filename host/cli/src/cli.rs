@@ -374,12 +374,8 @@ pub(crate) struct Exec {
     /// for a parent `keyhost exec`
     #[arg(long, hide = true)]
     pub(crate) keep: bool,
-    /// Internal: run as the signal probe of an earlier release's `keyhost exec`, whose program was
-    /// replaced while it ran
-    #[arg(long, hide = true)]
-    pub(crate) witness: bool,
     /// The command and its arguments: usually tofu, or a program that runs tofu, such as terragrunt
-    #[arg(last = true, required_unless_present_any = ["keep", "witness"], value_name = "COMMAND")]
+    #[arg(last = true, required_unless_present = "keep", value_name = "COMMAND")]
     pub(crate) command: Vec<OsString>,
 }
 

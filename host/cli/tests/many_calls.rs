@@ -71,13 +71,7 @@ fn check(engine: &Engine) {
     ]);
     let host = "example.com".parse().expect("host");
     let kinds: [&(dyn Fn() + Sync); 3] = [
-        &|| {
-            drop(
-                provider
-                    .provide_recipe(&with_key, None, false, None)
-                    .expect("a key"),
-            )
-        },
+        &|| drop(provider.provide(&with_key, false, None).expect("a key")),
         &|| drop(helper.get(&Given::default(), &host).expect("a response")),
         &|| {
             let opened = resource.open(&configured, 1_800_000_000).expect("a value");

@@ -2,7 +2,7 @@
 //! CI checks that the committed files match.
 //!
 //! **This crate is internal to keyhost.** Use `keyhost` to embed the host, `keyhost-compliance` to
-//! test a component, and `keyhost-guest` to write one. Items that were released keep working.
+//! test a component, and `keyhost-guest` to write one. Its API changes freely.
 
 use keyhost_policy::grants::Grants;
 
@@ -32,11 +32,6 @@ macro_rules! bundled {
     };
 }
 
-const SESSION: Official = Official {
-    storage: true,
-    ..bundled!("session")
-};
-
 /// Every bundled component, ordered by name.
 pub static BUNDLED: &[Official] = &[
     bundled!("argon2id"),
@@ -53,21 +48,10 @@ pub static BUNDLED: &[Official] = &[
     bundled!("ovh_kms"),
     bundled!("pbkdf2"),
     bundled!("scaleway_kms"),
-    SESSION,
-    bundled!("static"),
-    bundled!("storage"),
-    bundled!("xor"),
-];
-
-/// An incomplete list of the bundled components. It cannot grow, because its length is part of its
-/// public type.
-#[deprecated(note = "use `BUNDLED`")]
-pub static ALL: [Official; 8] = [
-    bundled!("derived-key"),
-    bundled!("env"),
-    bundled!("openbao-kv"),
-    bundled!("pbkdf2"),
-    SESSION,
+    Official {
+        storage: true,
+        ..bundled!("session")
+    },
     bundled!("static"),
     bundled!("storage"),
     bundled!("xor"),

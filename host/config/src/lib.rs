@@ -2,7 +2,7 @@
 //! according to components' descriptors. Errors point to a file, line and column.
 //!
 //! **This crate is internal to keyhost.** Use `keyhost` to embed the host, `keyhost-compliance` to
-//! test a component, and `keyhost-guest` to write one. Items that were released keep working.
+//! test a component, and `keyhost-guest` to write one. Its API changes freely.
 
 pub mod source;
 #[doc(hidden)]

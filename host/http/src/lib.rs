@@ -1,7 +1,7 @@
 //! The HTTP client of keyhost.
 //!
 //! **This crate is internal to keyhost.** Use `keyhost` to embed the host, `keyhost-compliance` to
-//! test a component, and `keyhost-guest` to write one. Items that were released keep working.
+//! test a component, and `keyhost-guest` to write one. Its API changes freely.
 //!
 //! The client is blocking, selects proxies much as Go programs do, retries transient failures
 //! within a deadline, limits the size of responses and follows no redirects by default. A

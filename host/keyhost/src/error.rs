@@ -222,14 +222,6 @@ pub enum Error {
         /// The error's category.
         blame: Blame,
     },
-    /// An error that has only a text.
-    #[deprecated(note = "keyhost no longer returns it; use `Error::blame` and `Display`")]
-    Run {
-        /// The error message.
-        message: String,
-        /// The error's category.
-        blame: Blame,
-    },
     /// This user could not recover a new key from its metadata.
     Unrecoverable(Box<Error>),
     /// The recovery identity cannot decrypt the data key.
@@ -264,8 +256,7 @@ impl Error {
                 Blame::Configuration
             }
             Self::Refused { .. } => Blame::Component,
-            #[allow(deprecated)]
-            Self::Other { blame, .. } | Self::Run { blame, .. } => *blame,
+            Self::Other { blame, .. } => *blame,
             Self::Unit(error) => error.blame(),
             Self::Team(error) => error.blame(),
             Self::StorageKey(cause) | Self::Unrecoverable(cause) | Self::NoKey { cause, .. } => {
@@ -465,8 +456,6 @@ impl Explain for Error {
             }
             Self::Unproven { method } => message!("{method} cannot decrypt what it just encrypted"),
             Self::Other { message, .. } => message.clone(),
-            #[allow(deprecated)]
-            Self::Run { message, .. } => Message::parse(message),
             Self::Unrecoverable(cause) => message!(
                 "refusing to encrypt with a key that you cannot recover",
                 cause = cause

@@ -240,11 +240,9 @@
 //!
 //! # Compatibility
 //!
-//! Public items may be deprecated, but are never removed. A deprecation note names the replacement,
-//! if there is one. This also applies to the public items that this documentation hides, although
-//! they are meant only for keyhost's own crates.
-//!
-//! [`run`] and [`tofu::names`] are deprecated.
+//! A program that follows this documentation keeps working in later releases, unless the changelog
+//! gives an upgrade step. Items that it hides are for keyhost's own crates, and change freely.
+//! Every later release opens the data that this one stores.
 //!
 //! # Features
 //!
@@ -293,7 +291,6 @@ pub use keys::{
     clock, credentials, envelope, ephemeral, external_key_provider, file, log_file, lone_component,
     readers, recovery, state, storage,
 };
-pub use opentofu::compat::run;
 pub use opentofu::public::{agent, tofu, unit};
 #[doc(hidden)]
 pub use opentofu::team_commands as team;

@@ -8,7 +8,6 @@ pub mod inventory;
 #[doc(hidden)]
 pub mod team_commands;
 
-pub(crate) mod compat;
 pub(crate) mod public;
 pub(crate) mod rekey;
 pub(crate) mod runner;

@@ -156,7 +156,9 @@ impl KeyProvider for Age {
 /// Runs the key-file parsers without prompting, for fuzzing.
 #[doc(hidden)]
 pub fn parse_key_file(bytes: &[u8]) {
-    let text = text::decode(bytes);
+    let Ok(text) = text::decode(bytes) else {
+        return;
+    };
     identities::KeyFile::parse(&text, "input", &default_prompter());
     drop(Recipients::new(&[text.to_string()], None));
 }

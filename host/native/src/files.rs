@@ -3,10 +3,10 @@
 use std::mem;
 use std::path::Path;
 
-use keyhost_secrets::file;
 use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
-use keyhost_secrets::shown_text;
+use keyhost_secrets::{file, shown_text, text};
+use zeroize::Zeroizing;
 
 use crate::provider::{Error, Result};
 
@@ -30,15 +30,13 @@ pub(crate) fn read(path: &Path) -> Result<Secret> {
 /// Reads a credential file, without a byte order mark or surrounding whitespace.
 pub(crate) fn read_credential(path: &Path) -> Result<Secret> {
     let file = read(path)?;
-    match file.expose() {
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Err(Error::Failed(
-            message!(
-                "{} is encoded as UTF-16",
-                shown_text::path(path),
-                help = "save it as UTF-8"
-            )
-            .to_string(),
-        )),
-        [0xef, 0xbb, 0xbf, text @ ..] | text => Ok(text.trim_ascii().into()),
-    }
+    let text = decode(file.expose(), &shown_text::path(path))?;
+    Ok(text.trim_ascii().as_bytes().into())
+}
+
+/// Decodes a text file. `name` is its name in errors.
+pub(crate) fn decode(bytes: &[u8], name: &str) -> Result<Zeroizing<String>> {
+    text::decode(bytes).map_err(|error| {
+        Error::Configuration(message!("{name} cannot be read", cause = error).to_string())
+    })
 }

@@ -2,7 +2,7 @@
 //! network. Each has its own module and Cargo feature.
 //!
 //! **This crate is internal to keyhost.** Use `keyhost` to embed the host, `keyhost-compliance` to
-//! test a component, and `keyhost-guest` to write one. Items that were released keep working.
+//! test a component, and `keyhost-guest` to write one. Its API changes freely.
 
 // Each feature uses only some of the shared helpers.
 #![cfg_attr(

@@ -1,7 +1,7 @@
 //! Publishes, downloads and verifies keyhost components in OCI registries.
 //!
 //! **This crate is internal to keyhost.** Use `keyhost` to embed the host, `keyhost-compliance` to
-//! test a component, and `keyhost-guest` to write one. Items that were released keep working.
+//! test a component, and `keyhost-guest` to write one. Its API changes freely.
 //!
 //! Components use the CNCF Wasm artifact layout. Signatures are Sigstore bundles as cosign 3
 //! writes them, and are verified without contacting any Sigstore service. All calls block.

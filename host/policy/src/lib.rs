@@ -1,7 +1,7 @@
 //! The limits, grants and descriptors of components.
 //!
 //! **This crate is internal to keyhost.** Use `keyhost` to embed the host, `keyhost-compliance` to
-//! test a component, and `keyhost-guest` to write one. Items that were released keep working.
+//! test a component, and `keyhost-guest` to write one. Its API changes freely.
 
 pub mod descriptor;
 #[doc(hidden)]

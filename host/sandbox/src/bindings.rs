@@ -21,8 +21,8 @@ pub mod imports {
         world: "keyhost:host/imports",
         imports: { default: trappable },
         with: {
-            "keyhost:plugin/handles.key": crate::derivation::Key,
-            "keyhost:plugin/handles.secret": crate::derivation::Text,
+            "keyhost:plugin/handles.key": crate::recipe::Key,
+            "keyhost:plugin/handles.secret": crate::recipe::Text,
             "wasi:keyvalue/store.bucket": keyhost_storage::Bucket,
         },
     });

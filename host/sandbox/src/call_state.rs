@@ -7,14 +7,12 @@ use std::sync::Arc;
 use keyhost_policy::limits::{Limit, LimitExceeded};
 use keyhost_policy::log::{Crash, Level};
 use keyhost_secrets::crypto::random::Random;
-use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text::Redactions;
 use wasmtime::component::ResourceTable;
 
-use crate::derivation::{Key, Made, TextStep};
 use crate::meter::Meter;
 use crate::network::Network;
-use crate::recipe::{Recipe, RevealError, RevealKey};
+use crate::recipe::{Recipe, RevealKey};
 use crate::sandbox::Sandbox;
 use crate::wasi::RestrictedWasi;
 
@@ -24,16 +22,12 @@ const MINIMUM_MESSAGE_COST: usize = 64;
 /// How many messages are kept for a crash. Go prints two for each frame of its stack.
 const RECENT_MESSAGES: usize = 60;
 
-/// Computes a key from the steps recorded so far.
-pub type Reveal = Arc<dyn Fn(&Made, Key) -> Result<Secret, RevealError> + Send + Sync>;
-
 /// The data of a Wasmtime `Store`.
 pub(crate) struct State {
     pub(crate) sandbox: Sandbox,
     pub(crate) table: ResourceTable,
     pub(crate) meter: Meter,
     pub(crate) recipe: Recipe,
-    pub(crate) texts: Vec<TextStep>,
     pub(crate) random: Random,
     /// The outputs of `random-bytes`, kept to recognize one when it is used as a salt.
     pub(crate) random_outputs: HashSet<Vec<u8>>,
@@ -55,7 +49,6 @@ impl State {
             table: ResourceTable::new(),
             meter: Meter::new(Arc::clone(&sandbox.limits)),
             recipe: Recipe::default(),
-            texts: Vec::new(),
             random: Random::new(sandbox.seed),
             random_outputs: HashSet::new(),
             reveal: None,

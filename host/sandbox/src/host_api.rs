@@ -14,8 +14,7 @@ use wasmtime::component::{HasSelf, Linker, Resource};
 
 use crate::bindings::imports::Imports;
 use crate::call_state::State;
-use crate::derivation::{Key, Text, TextStep};
-use crate::recipe::Operation;
+use crate::recipe::{Key, Operation, Text, TextStep};
 
 /// The host memory that one derivation step and its secret take, in bytes, excluding the step's
 /// public inputs.
@@ -49,7 +48,7 @@ impl State {
     fn add_text(&mut self, step: TextStep, public_size: usize) -> wasmtime::Result<Resource<Text>> {
         self.meter
             .spend(Limit::Memory, STEP_SIZE + public_size as u64)?;
-        self.texts.push(step);
-        Ok(self.table.push(Text(self.texts.len() - 1))?)
+        self.recipe.texts.push(step);
+        Ok(self.table.push(Text(self.recipe.texts.len() - 1))?)
     }
 }

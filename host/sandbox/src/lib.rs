@@ -2,12 +2,11 @@
 //! plugin API, a restricted WASI and its granted interfaces. Each call gets a fresh Wasmtime store.
 //!
 //! **This crate is internal to keyhost.** Use `keyhost` to embed the host, `keyhost-compliance` to
-//! test a component, and `keyhost-guest` to write one. Items that were released keep working.
+//! test a component, and `keyhost-guest` to write one. Its API changes freely.
 
 mod bindings;
 pub mod call_state;
 pub mod component;
-pub mod derivation;
 pub mod engine;
 pub mod fault;
 mod host_api;

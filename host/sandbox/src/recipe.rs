@@ -1,14 +1,15 @@
 //! The derivations that a component requested in one call. The host computes them afterwards.
 //!
-//! [`Made`] holds the same derivations, but PBKDF2 is the only KDF that its key steps can express.
+//! The component knows keys and secret strings only by index, and the host functions that record
+//! the operations cannot access the secrets.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
+use keyhost_secrets::crypto::HashFunction;
+use keyhost_secrets::crypto::encoding::Encoding;
+use keyhost_secrets::crypto::kdf::Kdf;
 use keyhost_secrets::secret::Secret;
-
-use crate::derivation::{Key, Made, Pbkdf2, Step, TextStep};
 
 /// Computes a key during a call, for a component with the `secrets` grant.
 pub type RevealKey = Arc<dyn Fn(&Recipe, Key) -> Result<Secret, RevealError> + Send + Sync>;
@@ -39,13 +40,15 @@ pub enum Operation {
     },
 }
 
-/// The operations that compute the keys of one call.
+/// The operations that compute the keys and secret strings of one call.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Recipe {
     /// One operation per key, indexed by [`Key::index`]. An operation refers only to the keys of
     /// earlier operations.
     pub operations: Vec<Operation>,
+    /// One step per secret string, indexed by [`Text::index`].
+    pub texts: Vec<TextStep>,
     /// The bytes that the component passed to `conceal-key` or `conceal-text`.
     pub concealed: Vec<Secret>,
 }
@@ -90,66 +93,62 @@ impl Recipe {
 
         work
     }
+}
 
-    pub(crate) fn into_made(self, texts: Vec<TextStep>) -> wasmtime::Result<Made> {
-        let steps = self.operations.into_iter().map(Operation::into_step);
-        Ok(Made {
-            steps: steps.collect::<wasmtime::Result<_>>()?,
-            texts,
-            concealed: self.concealed,
-        })
+/// The index of a key within one call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct Key(pub(crate) usize);
+
+/// The index of a secret string within one call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Text(pub(crate) usize);
+
+/// How one secret string is computed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TextStep {
+    /// The HMAC of a message.
+    Hmac {
+        /// The key.
+        key: Key,
+        /// The message.
+        message: Vec<u8>,
+        /// The hash function.
+        hash: HashFunction,
+        /// The encoding of the digest.
+        encoding: Encoding,
+    },
+    /// A subkey derived with HKDF-SHA-256.
+    Hkdf {
+        /// The key.
+        key: Key,
+        /// The end of HKDF's `info`, which the component chooses. The host adds its own prefix.
+        info: Vec<u8>,
+        /// The length in bytes, before encoding.
+        length: u32,
+        /// The encoding of the subkey.
+        encoding: Encoding,
+    },
+    /// Random bytes.
+    Random {
+        /// The length in bytes, before encoding.
+        length: u32,
+        /// The encoding of the bytes.
+        encoding: Encoding,
+    },
+    /// The entry of [`Recipe::concealed`] with this index.
+    Concealed(usize),
+}
+
+impl Key {
+    /// The index into [`Recipe::operations`].
+    pub fn index(self) -> usize {
+        self.0
     }
 }
 
-impl Operation {
-    fn into_step(self) -> wasmtime::Result<Step> {
-        Ok(match self {
-            Self::Given(index) => Step::Given(index),
-            Self::Concealed(index) => Step::Concealed(index),
-            Self::Xor(a, b) => Step::Xor(a, b),
-            Self::Derive {
-                input,
-                kdf,
-                salt_is_random,
-            } => {
-                let Algorithm::Pbkdf2 { iterations, hash } = kdf.algorithm else {
-                    wasmtime::bail!("Argon2id and HKDF require `Component::provide_recipe`");
-                };
-                Step::Pbkdf2(Pbkdf2 {
-                    password: input,
-                    salt: kdf.salt,
-                    salt_is_random,
-                    iterations,
-                    length: kdf.length,
-                    hash,
-                })
-            }
-        })
-    }
-}
-
-impl From<&Made> for Recipe {
-    fn from(made: &Made) -> Self {
-        let operations = made.steps.iter().map(|step| match step {
-            Step::Given(index) => Operation::Given(*index),
-            Step::Concealed(index) => Operation::Concealed(*index),
-            Step::Xor(a, b) => Operation::Xor(*a, *b),
-            Step::Pbkdf2(step) => {
-                let algorithm = Algorithm::Pbkdf2 {
-                    iterations: step.iterations,
-                    hash: step.hash,
-                };
-                Operation::Derive {
-                    input: step.password,
-                    kdf: Kdf::new(algorithm, step.salt.clone(), step.length),
-                    salt_is_random: step.salt_is_random,
-                }
-            }
-        });
-
-        Self {
-            operations: operations.collect(),
-            concealed: made.concealed.clone(),
-        }
+impl Text {
+    /// The index into [`Recipe::texts`].
+    pub fn index(self) -> usize {
+        self.0
     }
 }

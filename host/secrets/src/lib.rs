@@ -1,7 +1,7 @@
 //! Secret handling: memory that is wiped, redaction of output, and cryptography on secrets.
 //!
 //! **This crate is internal to keyhost.** Use `keyhost` to embed the host, `keyhost-compliance` to
-//! test a component, and `keyhost-guest` to write one. Items that were released keep working.
+//! test a component, and `keyhost-guest` to write one. Its API changes freely.
 
 #[doc(hidden)]
 pub mod authorization;
@@ -21,9 +21,7 @@ pub mod sha256;
 pub mod shown_text;
 #[doc(hidden)]
 pub mod terminal;
+pub mod text;
 pub mod threads;
 
-mod compat;
 mod memory;
-
-pub use compat::watched;

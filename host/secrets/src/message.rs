@@ -14,8 +14,6 @@ use serde::{Deserialize, Serialize};
 use crate::shown_text;
 
 pub use crate::__message as message;
-#[allow(deprecated)]
-pub use crate::compat::message::{arrange, one_line, sanitized_line, with_help, without_help};
 
 const INDENT: &str = "  ";
 const HELP: &str = "help: ";
@@ -42,8 +40,8 @@ impl Message {
 
     /// Recovers a message from its text.
     ///
-    /// This is the adapter for released interfaces that have only a `String` for a whole message,
-    /// such as an error variant. Everything else passes the [`Message`].
+    /// Some error variants and callbacks hold a whole message in a `String`. Everything else passes
+    /// the [`Message`].
     pub fn parse(text: &str) -> Self {
         let mut lines = text.lines();
         let summary = lines.next();

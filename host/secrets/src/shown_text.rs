@@ -137,12 +137,6 @@ impl Redactions {
         printable_line(&redacted, beginning.len() < text.len())
     }
 
-    /// See [`Redactions::sanitize`].
-    #[deprecated(note = "use `sanitize`")]
-    pub fn fit(&self, text: &str) -> String {
-        self.sanitize(text)
-    }
-
     /// Whether `text` contains a secret written with JSON, URL, HTML or string literal escapes.
     fn is_escaped_in(&self, text: &str) -> bool {
         if !text.contains(['\\', '%', '&']) {
@@ -228,12 +222,6 @@ fn printable_line(text: &str, is_partial: bool) -> String {
 /// Sanitizes untrusted text for display, without redacting any secrets.
 pub fn sanitize(text: &str) -> String {
     Redactions::default().sanitize(text)
-}
-
-/// See [`sanitize`].
-#[deprecated(note = "use `sanitize`")]
-pub fn fit(text: &str) -> String {
-    sanitize(text)
 }
 
 /// Truncates text to the maximum length of a message, without sanitizing it.

@@ -5,9 +5,6 @@ use std::sync::{Arc, LazyLock, OnceLock};
 
 use crate::message::Message;
 
-#[allow(deprecated)]
-pub use crate::compat::message::UNAVAILABLE;
-
 const USE_FOREGROUND: &str = "if a prompt is needed, exit the shell and run the command in the foreground, as `keyhost exec -- COMMAND`";
 
 static IS_RELEASED: AtomicBool = AtomicBool::new(false);

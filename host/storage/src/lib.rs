@@ -1,7 +1,7 @@
 //! Key-value stores that persist across calls and processes, in a local file or on a Redis server.
 //!
 //! **This crate is internal to keyhost.** Use `keyhost` to embed the host, `keyhost-compliance` to
-//! test a component, and `keyhost-guest` to write one. Items that were released keep working.
+//! test a component, and `keyhost-guest` to write one. Its API changes freely.
 
 mod embedded;
 mod error;

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::time::Duration;
 use std::{fmt, mem};
 
-use keyhost_secrets::{file, shown_text};
+use keyhost_secrets::{file, shown_text, text};
 use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode, utf8_percent_encode};
 use redis::{
@@ -318,12 +318,9 @@ fn name_prefix(bucket: &str) -> String {
 
 /// Reads a PEM file that contains at least one `T`, called `item` in the error.
 fn read_pem<T: PemObject>(path: &Path, item: &str) -> Result<Vec<u8>, String> {
-    let mut pem = file::read_stream(path, MAXIMUM_PEM_SIZE).map_err(|error| error.to_string())?;
-    let bom = "\u{feff}".as_bytes();
-    if pem.starts_with(bom) {
-        pem.drain(..bom.len());
-    }
+    let pem = file::read_stream(path, MAXIMUM_PEM_SIZE).and_then(|bytes| text::decode(&bytes));
+    let mut pem = pem.map_err(|error| error.to_string())?;
 
-    T::from_pem_slice(&pem).map_err(|_| format!("the file contains no {item}"))?;
-    Ok(mem::take(&mut *pem))
+    T::from_pem_slice(pem.as_bytes()).map_err(|_| format!("the file contains no {item}"))?;
+    Ok(mem::take(&mut *pem).into_bytes())
 }

@@ -20,12 +20,9 @@ pub fn tools() -> PathBuf {
 
 /// A program that `make tools` installed, or one on `PATH`.
 pub fn tool(name: &str) -> PathBuf {
-    let path = env::var_os("PATH").unwrap_or_default();
-    std::iter::once(tools().join("bin"))
-        .chain(env::split_paths(&path))
-        .map(|directory| directory.join(name))
-        .find(|program| program.is_file())
-        .unwrap_or_else(|| panic!("{name} is not installed: run `make tools`"))
+    which::which(tools().join("bin").join(name))
+        .or_else(|_| which::which(name))
+        .unwrap_or_else(|_| panic!("{name} is not installed: run `make tools`"))
 }
 
 /// A built example. `cargo test` builds the examples unless it is given `--test`.

@@ -22,7 +22,6 @@ pub(super) struct Assignments {
     #[serde(rename = "environment")]
     pub(super) values: BTreeMap<String, String>,
     /// The names that get a placeholder, because they override a default with a possible secret.
-    #[serde(default)]
     pub(super) required: BTreeSet<String>,
     /// Whether `TF_WORKSPACE` gets a placeholder.
     pub(super) is_workspace_unknown: bool,

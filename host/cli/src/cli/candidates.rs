@@ -82,21 +82,13 @@ fn team_summary() -> Option<team::Summary> {
 
 /// Parses the unfinished command line, which the shell passes after `--`.
 fn typed_arguments() -> Option<ArgMatches> {
-    let mut words: Vec<_> = std::env::args_os()
+    let words = std::env::args_os()
         .skip(2)
-        .map(|word| word.to_string_lossy().into_owned())
-        .collect();
-
-    // Only clap's scripts, which 0.8.0 installed, set this variable. They keep the quotes, and Bash
-    // makes each `=` a word of its own.
-    if std::env::var_os("_CLAP_IFS").is_some() {
-        let line = words.join(" ").replace(" = ", "=");
-        words = shell_words::split(&line).unwrap_or(words);
-    }
+        .map(|word| word.to_string_lossy().into_owned());
 
     Cli::command()
         .ignore_errors(true)
-        .try_get_matches_from(words.into_iter().map(expand_home))
+        .try_get_matches_from(words.map(expand_home))
         .ok()
 }
 

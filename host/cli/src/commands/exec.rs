@@ -22,7 +22,6 @@ use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::io;
 use std::os::unix::process::ExitStatusExt;
-use std::path::PathBuf;
 use std::process::{Child, Command, ExitStatus};
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
@@ -72,12 +71,6 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     // The hidden option `--keep` makes this process the lease supervisor of its parent.
     if command.keep {
         return supervisor::run(global, command);
-    }
-    // An earlier release starts its probe as `exec --witness -- SOCKET`, which gets here if keyhost
-    // was upgraded while that release ran. This release uses `PROBE_VARIABLE` instead.
-    if command.witness {
-        let socket = command.command.first().map(PathBuf::from);
-        return run_signal_probe(socket);
     }
     check_usage(global, command)?;
 

@@ -95,7 +95,7 @@ impl LogSink for Log {
 }
 
 fn error_of_provide(component: &Component, metadata: Option<&str>) -> String {
-    let result = component.provide_recipe(&Given::default(), None, true, metadata);
+    let result = component.provide(&Given::default(), true, metadata);
     result.expect_err("no key").to_string()
 }
 

@@ -7,10 +7,9 @@ use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, BufRead, ErrorKind, IsTerminal, Read, Write};
 use std::os::fd::{AsFd, BorrowedFd};
-use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::thread;
 use std::time::{Duration, Instant};
-use std::{env, thread};
 
 use keyhost_secrets::process_group;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -51,15 +50,7 @@ impl<E> From<Errno> for Failure<E> {
 
 /// Whether a program exists, at its path or in a directory of `PATH`.
 pub fn is_installed(program: impl AsRef<OsStr>) -> bool {
-    let program = program.as_ref();
-    let path = Path::new(program);
-    if path.components().count() > 1 && path.is_file() {
-        return true;
-    }
-
-    env::var_os("PATH").is_some_and(|path| {
-        env::split_paths(&path).any(|directory| directory.join(program).is_file())
-    })
+    which::which(program).is_ok()
 }
 
 /// Corrects a spawn error. If a directory in `PATH` is inaccessible, the system reports "permission

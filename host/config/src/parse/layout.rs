@@ -89,17 +89,6 @@ pub(crate) static BACKEND_FILE: Layout = Layout {
     blocks: &[block("terraform", &[], false, &TERRAFORM_BACKEND)],
 };
 
-/// A module file, of which only the arguments of `terraform_remote_state` are read.
-pub(crate) static DATA_FILE: Layout = Layout {
-    attributes: Attributes::Only(&[]),
-    blocks: &[block("data", &["type", "name"], false, &DATA)],
-};
-
-static DATA: Layout = Layout {
-    attributes: Attributes::Only(&["backend", "config", "count", "for_each", "workspace"]),
-    blocks: &[],
-};
-
 /// A module file, of which only the version constraints are read.
 pub(crate) static REQUIREMENTS_FILE: Layout = Layout {
     attributes: Attributes::Only(&[]),

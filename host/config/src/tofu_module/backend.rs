@@ -1,6 +1,6 @@
 //! A module's `backend` block, evaluated as `tofu init` evaluates it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use hcl_edit::expr::Expression;
@@ -16,7 +16,7 @@ use crate::load::inputs::Inputs;
 use crate::load::module::ModuleFiles;
 use crate::load::source_map::Sources;
 use crate::parse::document::{self, Block, Body};
-use crate::parse::layout::{BACKEND, BACKEND_FILE, DATA_FILE};
+use crate::parse::layout::{BACKEND, BACKEND_FILE};
 use crate::parse::native;
 use crate::parse::syntax::Syntax;
 use crate::source::{ConfigError, Source};
@@ -210,49 +210,6 @@ impl BackendBlock {
         symbols.variables = variables(&self.sources, &body, directory, &files.variables, &inputs)?;
         Ok(symbols)
     }
-}
-
-/// Evaluates the arguments of a module's `terraform_remote_state` data sources, by name. It leaves
-/// out those that cannot be evaluated, or that an override file changes.
-#[doc(hidden)]
-#[deprecated(note = "keyhost no longer examines remote states")]
-pub fn remote_states(
-    directory: &Path,
-    context: &Context,
-    inputs: &Inputs,
-) -> BTreeMap<String, Evaluated> {
-    const TYPE: &str = "terraform_remote_state";
-
-    let nth = |path: &Path, position: usize| {
-        let source = Context::default()
-            .read(path)
-            .ok()
-            .filter(|source| source.text().contains(TYPE))?;
-        let mut sources = Sources::new(source.name().to_owned());
-        let body = Syntax::of(path)
-            .parse(sources.add(source), &DATA_FILE)
-            .ok()?;
-
-        let is_remote = |block: &Block| block.labels.first().is_some_and(|kind| kind == TYPE);
-        let block = body.blocks.into_iter().filter(is_remote).nth(position)?;
-        Some((
-            block.labels.last()?.clone(),
-            BackendBlock { sources, block },
-        ))
-    };
-
-    let files = ModuleFiles::list(directory).unwrap_or_default();
-    let mut found = BTreeMap::new();
-    for path in files.primary.iter().chain(&files.overrides) {
-        for (name, block) in (0..).map_while(|position| nth(path, position)) {
-            match block.evaluate(directory, context, inputs, &[]) {
-                Ok(evaluated) if files.primary.contains(path) => found.insert(name, evaluated),
-                _ => found.remove(&name),
-            };
-        }
-    }
-
-    found
 }
 
 /// The names of the attributes and nested blocks that depend on the workspace.

@@ -2,10 +2,10 @@
 
 use keyhost_config::reference::Address;
 use keyhost_policy::descriptor::Descriptor;
-use keyhost_sandbox::derivation::Made;
 use keyhost_sandbox::plugins::component::{Component, Given};
 use keyhost_sandbox::plugins::ephemeral_resource::Lease;
 use keyhost_sandbox::plugins::error::CallError;
+use keyhost_sandbox::recipe::Recipe;
 
 use super::ephemeral::outputs::Outputs;
 use super::key_provider::graph::DerivationGraph;
@@ -40,11 +40,11 @@ impl Configured {
     }
 
     /// The secret strings that the component described during a call, for the host to compute.
-    pub(crate) fn secret_strings(&self, made: Made) -> SecretStrings {
+    pub(crate) fn secret_strings(&self, recipe: Recipe) -> SecretStrings {
         SecretStrings::new(
             self.graph.clone(),
             self.block.keys.clone(),
-            made,
+            recipe,
             self.address.kind(),
             self.component.grants().choose_keys,
         )
@@ -57,7 +57,7 @@ impl Configured {
     pub(crate) fn open(&self, now: u64) -> Result<(Result<Outputs, CallError>, Lease), CallError> {
         let response = self.component.open(&self.given(), now)?;
         let lease = response.answer.lease.clone();
-        let strings = self.secret_strings(response.made);
+        let strings = self.secret_strings(response.recipe);
         let outputs = Outputs::of(&self.descriptor, response.answer, &strings);
         Ok((outputs.map_err(CallError::contract), lease))
     }

@@ -144,7 +144,7 @@ impl<'a> Credentials<'a> {
             }
             Answer::Fetched(text) => {
                 let token = helper
-                    .secret_strings(response.made)
+                    .secret_strings(response.recipe)
                     .compute(text)
                     .map_err(|cause| unusable(message!("computed", cause = cause)))?;
                 Some(CredentialsObject::from_token(&token))

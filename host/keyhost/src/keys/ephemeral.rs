@@ -7,7 +7,6 @@ pub mod leases;
 pub mod outputs;
 pub mod renewal;
 
-mod deprecated;
 mod versioned_kv;
 
 use std::sync::Arc;

@@ -425,11 +425,6 @@ impl<'a> KeyProviders<'a> {
         self
     }
 
-    /// Does nothing.
-    #[doc(hidden)]
-    #[deprecated(note = "creating a key no longer checks the branch")]
-    pub fn skip_branch_check(&self) {}
-
     /// Providers for another configuration. They take over the log, the registry, the callbacks and
     /// what [`Self::sharing_with`] shares. They have no agent, compile cache or recovery identity,
     /// and refuse retired generations.

@@ -131,7 +131,7 @@ impl<'a> LoneComponent<'a> {
         };
 
         let token = configured
-            .secret_strings(response.made)
+            .secret_strings(response.recipe)
             .compute(text)
             .map_err(|cause| CallError::contract(cause.to_string()))?;
         CredentialsObject::from_token(&token)
@@ -177,23 +177,26 @@ impl<'a> LoneComponent<'a> {
         let configured = self.configured(settings)?;
         let response = self.component.open(&configured.given(), now)?;
         let mut opened = response.answer;
-        let made = response.made;
+        let recipe = response.recipe;
 
         // The host adds the secrets that the component saw to the lease's private state. The
         // description has only the component's own part, and the caller gets the whole lease.
         let lease = opened.lease.clone();
         opened.lease.private = own_state(&lease.private).to_owned();
 
-        // `steps` says how to compute each key, and `texts` each secret string. `concealed` has the
+        // `operations` says how to compute each key, and `texts` each secret string. `concealed` has the
         // bytes that the component itself turned into secrets.
-        let concealed: Vec<_> = made
+        let concealed: Vec<_> = recipe
             .concealed
             .iter()
             .map(|secret| Digest::of(secret.expose()))
             .collect();
-        let text = format!("{:?}", (&opened, &made.steps, &made.texts, concealed));
+        let text = format!(
+            "{:?}",
+            (&opened, &recipe.operations, &recipe.texts, concealed)
+        );
 
-        Outputs::of(self.descriptor, opened, &configured.secret_strings(made))
+        Outputs::of(self.descriptor, opened, &configured.secret_strings(recipe))
             .map_err(CallError::contract)?;
         Ok((text, lease))
     }

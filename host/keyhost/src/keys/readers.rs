@@ -336,11 +336,6 @@ fn role(provider: &str) -> &'static str {
 
 /// The recipients of one metadata entry, if it is a key wrapped with age. Always `None` without the
 /// `age` feature.
-#[deprecated(note = "use `Readers::of`")]
-pub fn recipients(entry: &str) -> Option<Vec<Recipient>> {
-    recipients_of(entry)
-}
-
 pub(crate) fn recipients_of(entry: &str) -> Option<Vec<Recipient>> {
     parse(entry).map(|(recipients, _)| recipients)
 }

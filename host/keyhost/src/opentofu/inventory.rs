@@ -109,7 +109,6 @@ pub struct Location {
     launch: Launch,
     /// The index of this location's server in [`Inventory::servers`].
     server: usize,
-    warning: Option<String>,
 }
 
 impl Location {
@@ -130,12 +129,6 @@ impl Location {
             .site
             .backend
             .describe_among(&others, &self.launch.environment)
-    }
-
-    /// A warning for the user that the module may have states in other locations too.
-    #[deprecated(note = "`Entry::gaps` has every gap")]
-    pub fn warning(&self) -> Option<&str> {
-        self.warning.as_deref()
     }
 }
 

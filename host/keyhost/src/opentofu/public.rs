@@ -32,7 +32,6 @@ pub mod tofu {
     pub use crate::keys::team::versions::MemberVersion;
     pub use crate::opentofu::agent::invocation::{Invocation, Mode};
     pub use crate::opentofu::agent::protocol::Callback;
-    pub use crate::opentofu::compat::names;
     pub use crate::opentofu::encryption::committed::{Form, standalone};
     pub use crate::opentofu::encryption::{Access, Encryption, is_unencrypted, refusal};
     #[doc(hidden)]

@@ -137,12 +137,7 @@ fn accept(listener: &UnixListener, agent: &Weak<Agent>, is_stopped: &AtomicBool)
 }
 
 fn serve(agent: &Agent, stream: &UnixStream) {
-    // Clients of keyhost 0.2.0 understand an error only as plain text. A client whose request is
-    // unreadable gets that form too.
-    let mut reads_messages = false;
     let result = read_request(stream).and_then(|(request, mut payload)| {
-        reads_messages = request.reads_messages;
-
         // The request may need a prompt, and a shell under `exec` may have taken the foreground
         // since the last one. Prompting from the background would make the kernel stop the agent.
         if agent.options.releases_terminal {
@@ -157,7 +152,7 @@ fn serve(agent: &Agent, stream: &UnixStream) {
             protocol::write(stream, &Response::Plaintext, &payload)
         }
         Ok((response, _)) => protocol::write(stream, &response, &[]),
-        Err(error) => protocol::write(stream, &Response::failed(&error, reads_messages), &[]),
+        Err(error) => protocol::write(stream, &Response::failed(&error), &[]),
     };
 }
 

@@ -5,7 +5,7 @@ use std::io::{Read, Write};
 use std::net::Shutdown;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::os::unix::net::UnixStream;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use keyhost::Inputs;
@@ -71,49 +71,50 @@ fn the_example_runs_tofu_with_its_own_provider() {
     );
 }
 
+fn new_key_request(path: &Path, address: &str) -> Value {
+    let directory = json!({"Unix": []});
+    let command = json!({"arguments": [], "inherited": [], "parser": "Old"});
+    let caller = json!({
+        "directory": directory,
+        "data_directory": directory,
+        "variables": [],
+        "command": command,
+        "is_in_shared_download": false,
+        "is_tofu": false,
+    });
+    json!({"version": 1, "config": path, "caller": caller, "operation": {"NewKey": address}})
+}
+
 #[test]
-fn a_request_without_a_version_is_served_and_a_newer_one_is_refused() {
+fn a_request_of_another_version_is_refused_with_advice() {
     let (_directory, path, _, server) = start();
-    let mut request = json!({"config": path, "wanted": {"NewKey": "key_provider.static.a"}});
-    assert_eq!(
-        exchange(&server, request.to_string().as_bytes())["Key"][0],
-        KEY
-    );
+    let mut request = new_key_request(&path, "key_provider.static.a");
+    let response = exchange(&server, request.to_string().as_bytes());
+    assert_eq!(response["Key"][0], KEY, "{response}");
+
     request["version"] = 2.into();
     let response = exchange(&server, request.to_string().as_bytes());
+    let error = &response["Explained"][0];
     assert!(
-        response["Failed"][0]
-            .to_string()
-            .contains("protocol version 2"),
+        error["summary"].to_string().contains("protocol version 2"),
+        "{response}"
+    );
+    assert!(
+        error["advice"][0].to_string().contains("the same version"),
         "{response}"
     );
 }
 
 #[test]
-fn advice_is_sent_as_data_only_to_a_client_that_reads_it() {
-    let (_directory, path, _, server) = start();
-    let operation = json!({"NewKey": "key_provider.static.b"});
-    let mut request = json!({"version": 1, "config": path, "operation": operation});
-    let text = exchange(&server, request.to_string().as_bytes())["Failed"].take();
-    request["reads_messages"] = true.into();
-    let data = exchange(&server, request.to_string().as_bytes())["Explained"].take();
-    let [summary, advice] =
-        [&data[0]["summary"], &data[0]["advice"][0]].map(|it| it.as_str().expect("text"));
-    assert_eq!(text, json!([format!("{summary}\nhelp: {advice}"), data[1]]));
-}
-
-#[test]
 fn every_truncated_or_damaged_request_gets_an_error() {
     let (_directory, path, _, server) = start();
-    let request = json!({"version": 1, "config": path, "operation": {"NewKey": "hunter2"}})
-        .to_string()
-        .into_bytes();
+    let request = new_key_request(&path, "hunter2").to_string().into_bytes();
     for position in 0..request.len() {
         let mut damaged = request.clone();
         damaged[position] = 0;
         for input in [&request[..position], &damaged] {
             let response = exchange(&server, input);
-            let message = response["Failed"][0].as_str().expect("an error");
+            let message = response.get("Explained").expect("an error").to_string();
             assert!(!message.contains("hunter"), "{message}");
         }
     }
@@ -172,15 +173,4 @@ fn a_changed_configuration_affects_only_its_own_agent() {
         .each_ref()
         .map(|(_, path, _, server)| Client::new(server.socket(), path).is_available());
     assert_eq!(available, [false, true]);
-}
-
-#[test]
-#[allow(deprecated)]
-fn the_deprecated_run_client_still_works() {
-    use keyhost::run::{Answer, Run, Wanted};
-
-    let (_directory, path, _, server) = start();
-    let run = Run::new(server.socket(), &path).expect("client");
-    let answer = run.ask(Wanted::SharedKey("key_provider.static.a".to_owned(), path));
-    assert!(matches!(answer, Ok(Some(Answer::Key(key, _))) if *key == KEY));
 }

@@ -34,7 +34,6 @@ fn each_module_of_opentofu_uses_only_those_before_it() {
         "status",
         "rekey",
         "team_commands",
-        "compat",
         "fuzzing",
         "public",
     ];

@@ -3,15 +3,11 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The renderer, and the deprecated helpers that it replaced.
-const RENDERER: [&str; 2] = [
-    "host/secrets/src/message.rs",
-    "host/secrets/src/compat/message.rs",
-];
+const RENDERER: [&str; 1] = ["host/secrets/src/message.rs"];
 
-/// The files that call `Message::parse`, because a released interface there has a whole message in a
+/// The files that call `Message::parse`, because an interface there has a whole message in a
 /// `String`. A new interface must take a `Message` instead.
-const ADAPTERS: [&str; 25] = [
+const ADAPTERS: [&str; 23] = [
     "compliance/src/untrusted.rs",
     "host/cli/src/commands/state/rewrite.rs",
     "host/cli/src/commands/status/text.rs",
@@ -23,10 +19,8 @@ const ADAPTERS: [&str; 25] = [
     "host/keyhost/src/error/tofu.rs",
     "host/keyhost/src/keys/envelope.rs",
     "host/keyhost/src/keys/log_file.rs",
-    "host/keyhost/src/keys/team/error.rs",
     "host/keyhost/src/kms/credentials.rs",
     "host/keyhost/src/kms/error.rs",
-    "host/keyhost/src/opentofu/agent/protocol.rs",
     "host/keyhost/src/opentofu/encryption.rs",
     "host/keyhost/src/opentofu/safeguards/diagnosis/finding.rs",
     "host/keyhost/src/opentofu/team_commands/retire/state.rs",
@@ -122,7 +116,7 @@ fn no_error_spells_out_a_cause() {
 }
 
 #[test]
-fn only_released_interfaces_parse_a_message() {
+fn only_the_listed_files_parse_a_message() {
     assert_eq!(files_with(|line| line.contains("Message::parse")), ADAPTERS);
 }
 

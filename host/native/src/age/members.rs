@@ -27,6 +27,7 @@ use super::public_key::PublicKey;
 use super::recipients::Recipients;
 use super::text;
 use super::wrapped_key::{WrappedKey, damaged};
+use crate::files;
 use crate::prompter::{Prompter, default_prompter};
 use crate::provider::{Error, Result};
 use crate::recipient::Recipient;
@@ -59,7 +60,7 @@ impl Key {
     /// # Errors
     /// [`Error::Configuration`] if the file has no key, or has a key that [`Key::parse`] refuses.
     pub fn parse_file(bytes: &[u8], name: &str) -> Result<Vec<Self>> {
-        let text = text::decode(bytes);
+        let text = files::decode(bytes, name)?;
         let keys = text::lines(&text)
             .map(|(number, line)| {
                 Self::parse(line)

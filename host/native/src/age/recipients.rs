@@ -46,7 +46,7 @@ impl Recipients {
 
         if let Some(path) = file {
             let name = shown_text::path(path);
-            for (number, line) in text::lines(&text::decode(files::read(path)?.expose())) {
+            for (number, line) in text::lines(&files::decode(files::read(path)?.expose(), &name)?) {
                 list.add(line, &format!("{name}:{number}"))?;
             }
         }

@@ -1,25 +1,8 @@
-//! Decodes key files in the encodings that editors, PowerShell and CI systems produce.
+//! Splits key files into lines, as editors, PowerShell and CI systems write them.
 
 use std::fmt::Display;
 
-use zeroize::Zeroizing;
-
-/// Decodes UTF-8 or UTF-16. Keys are ASCII, so invalid characters can only affect comments.
-pub(super) fn decode(bytes: &[u8]) -> Zeroizing<String> {
-    let unit = match bytes {
-        [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => u16::from_be_bytes,
-        _ => return Zeroizing::new(String::from_utf8_lossy(bytes).into_owned()),
-    };
-    let (pairs, _) = bytes.as_chunks();
-    let units = pairs.iter().copied().map(unit);
-
-    // Reserve enough capacity up front, because reallocation would leave copies of a private key in
-    // memory.
-    let mut text = Zeroizing::new(String::with_capacity(2 * bytes.len()));
-    text.extend(char::decode_utf16(units).map(|unit| unit.unwrap_or(char::REPLACEMENT_CHARACTER)));
-    text
-}
+pub(super) use keyhost_secrets::text::decode;
 
 /// The trimmed lines and their numbers, without blank lines and comments.
 pub(super) fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {

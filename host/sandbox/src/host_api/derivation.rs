@@ -7,8 +7,7 @@ use wasmtime::component::Resource;
 use crate::bindings::imports::keyhost::plugin::handles::HashFunction;
 use crate::bindings::imports::keyhost::plugin::{derivation, kdf};
 use crate::call_state::State;
-use crate::derivation::Key;
-use crate::recipe::Operation;
+use crate::recipe::{Key, Operation};
 
 impl derivation::Host for State {
     fn pbkdf2(

@@ -6,7 +6,7 @@ use wasmtime::component::Resource;
 
 use crate::bindings::imports::keyhost::plugin::handles::{HashFunction, Host, HostKey, HostSecret};
 use crate::call_state::State;
-use crate::derivation::{Key, Text};
+use crate::recipe::{Key, Text};
 
 impl Host for State {
     fn random_bytes(&mut self, length: u32) -> wasmtime::Result<Vec<u8>> {

@@ -7,7 +7,7 @@ use wasmtime::format_err;
 
 use crate::bindings::imports::keyhost::plugin::outputs::{Encoding, HashFunction, Host};
 use crate::call_state::State;
-use crate::derivation::{Key, Text, TextStep};
+use crate::recipe::{Key, Text, TextStep};
 
 /// The minimum length of an unguessable secret, in bytes.
 const MINIMUM_LENGTH: u32 = 16;

@@ -7,8 +7,7 @@ use wasmtime::format_err;
 
 use crate::bindings::imports::keyhost::plugin::secrets::Host;
 use crate::call_state::State;
-use crate::derivation::{Key, Text, TextStep};
-use crate::recipe::Operation;
+use crate::recipe::{Key, Operation, Text, TextStep};
 
 impl Host for State {
     fn reveal(&mut self, key: Resource<Key>) -> wasmtime::Result<Vec<u8>> {

@@ -21,14 +21,13 @@ use wasmtime::Store;
 use wasmtime::component::{Instance, InstancePre, Resource};
 
 use super::error::CallError;
-use crate::call_state::{Reveal, State};
+use crate::call_state::State;
 use crate::component::cache::Cache;
 use crate::component::{self, Contents, Refused, Request};
-use crate::derivation::{Key, Made};
 use crate::engine::{Engine, outside_tokio};
 use crate::fault::Fault;
 use crate::observer::Observer;
-use crate::recipe::{Operation, RevealKey};
+use crate::recipe::{Key, Operation, Recipe, RevealKey};
 use crate::sandbox::{Connectivity, Sandbox};
 
 /// A loaded component.
@@ -50,7 +49,7 @@ pub struct Given {
     /// its index in this list.
     pub keys: Vec<String>,
     /// Computes keys for a component with the `secrets` grant.
-    pub reveal: Option<Reveal>,
+    pub reveal: Option<RevealKey>,
 }
 
 /// The result of a call.
@@ -59,7 +58,7 @@ pub struct Answered<T> {
     /// The component's response.
     pub answer: T,
     /// The derivations that the component requested.
-    pub made: Made,
+    pub recipe: Recipe,
     /// The resources that the call used.
     pub usage: Usage,
 }
@@ -91,7 +90,7 @@ impl Given {
         store: &mut Store<State>,
     ) -> wasmtime::Result<Vec<(String, Resource<Key>)>> {
         let state = store.data_mut();
-        state.reveal = self.reveal.clone().map(reveal_from_recipe);
+        state.reveal = self.reveal.clone();
 
         let mut handles = Vec::new();
         for (position, name) in self.keys.iter().enumerate() {
@@ -102,15 +101,6 @@ impl Given {
         }
         Ok(handles)
     }
-}
-
-/// Adapts a callback that takes [`Made`], as in [`Given`], to the recipe that a call records.
-fn reveal_from_recipe(reveal: Reveal) -> RevealKey {
-    Arc::new(move |recipe, key| {
-        // `Made` also lists the secret strings, but no key is derived from one.
-        let texts = Vec::new();
-        reveal(&recipe.clone().into_made(texts)?, key)
-    })
 }
 
 impl Component {
@@ -252,15 +242,9 @@ impl Component {
 
             let fuel_left = store.get_fuel().unwrap_or(0);
             let state = store.data_mut();
-            // `Made` cannot express Argon2id or HKDF, so this fails if the recipe has one. Only
-            // `provide_recipe` supports those, by taking the recipe before this point.
-            let made = take(&mut state.recipe)
-                .into_made(take(&mut state.texts))
-                .map_err(|error| CallError::Fault(Fault::internal(&error)))?;
-
             Ok(Answered {
                 answer,
-                made,
+                recipe: take(&mut state.recipe),
                 usage: Usage {
                     fuel: sandbox.limits.get(Limit::Fuel).saturating_sub(fuel_left),
                     memory: state.meter.used(Limit::Memory),

@@ -6,7 +6,7 @@ use super::component::{Answered, Component, Given};
 use super::error::CallError;
 use crate::bindings::credentials_helper::CredentialsHelper;
 use crate::bindings::credentials_helper::exports::keyhost::plugin::credentials_helper as guest;
-use crate::derivation::Text;
+use crate::recipe::Text;
 
 /// Which token a client gets for a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -15,7 +15,7 @@ use super::error::CallError;
 use crate::bindings::ephemeral_resource::EphemeralResource;
 use crate::bindings::ephemeral_resource::exports::keyhost::plugin::ephemeral_resource as guest;
 use crate::call_state::State;
-use crate::derivation::Text;
+use crate::recipe::Text;
 
 pub use guest::Lease;
 

@@ -1,7 +1,7 @@
 //! Serves ephemeral resources to Terraform and OpenTofu, over plugin protocol 6.10.
 //!
 //! **This crate is internal to keyhost.** Use `keyhost` to embed the host, `keyhost-compliance` to
-//! test a component, and `keyhost-guest` to write one. Items that were released keep working.
+//! test a component, and `keyhost-guest` to write one. Its API changes freely.
 //!
 //! A program implements [`EphemeralResources`], and calls [`serve`] if [`is_plugin_start`] returns
 //! true. The crate adds a guarantee that the client (Terraform or OpenTofu) does not give: every

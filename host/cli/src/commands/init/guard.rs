@@ -99,7 +99,9 @@ fn install_all(
     // The units of a Terragrunt stack are generated, so they got no guard above.
     for stack in guard::unguarded_stacks(directory) {
         let stack = stack.strip_prefix(".").unwrap_or(&stack).to_owned();
-        report += &Finding::UnguardedStack(stack).message("keyhost", files::in_shell);
+        report += &Finding::UnguardedStack(stack)
+            .message(false, files::in_shell)
+            .to_string();
         report += "\n";
     }
     report += &report_encrypted(directory, &modules);

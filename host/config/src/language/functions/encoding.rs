@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use base64::Engine;
 use base64::engine::general_purpose::{GeneralPurpose, PAD, STANDARD};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::arguments::strings;
 use crate::language::failure::{Result, unsupported};
@@ -38,16 +39,19 @@ pub(super) fn base64encode(arguments: &[Value]) -> Result<Value> {
 }
 
 /// Encodes for a query string, where a space is `+`.
+/// Everything but the unreserved characters of RFC 3986, as in Go's `url.QueryEscape`.
+const ESCAPED_IN_QUERY: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'_')
+    .remove(b'.')
+    .remove(b'~');
+
 pub(super) fn urlencode(arguments: &[Value]) -> Result<Value> {
     let [text] = strings(arguments)?;
     spend(STEP / 8 * text.len())?;
 
-    let encode = |byte: u8| match byte {
-        b' ' => "+".to_owned(),
-        _ if byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte) => char::from(byte).into(),
-        _ => format!("%{byte:02X}"),
-    };
-    Ok(text.bytes().map(encode).collect::<String>().into())
+    let encoded = utf8_percent_encode(&text, ESCAPED_IN_QUERY).to_string();
+    Ok(encoded.replace("%20", "+").into())
 }
 
 pub(super) fn urldecode(arguments: &[Value]) -> Result<Value> {

@@ -3,9 +3,6 @@
 
 use std::time::{Duration, Instant};
 
-#[allow(deprecated)]
-pub use super::deprecated::Renewal;
-
 /// The maximum time by which a renewal precedes the requested time, in seconds.
 const MAXIMUM_MARGIN: u64 = 60;
 

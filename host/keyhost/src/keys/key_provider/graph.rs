@@ -23,8 +23,7 @@ pub(crate) mod weakness;
 use std::collections::BTreeSet;
 
 use keyhost_policy::limits::with_commas;
-use keyhost_sandbox::derivation::Key;
-use keyhost_sandbox::recipe::{Operation, Recipe};
+use keyhost_sandbox::recipe::{Key, Operation, Recipe};
 use keyhost_secrets::crypto::encoding;
 use keyhost_secrets::crypto::kdf::Kdf;
 use keyhost_secrets::secret::Secret;

@@ -24,12 +24,6 @@ pub struct DecryptionKey {
 }
 
 impl DecryptionKey {
-    /// Returns the key, and only those entries of `metadata` that were used to derive it.
-    #[deprecated(note = "use the fields `key` and `metadata_keys`")]
-    pub fn with_metadata(self, metadata: StoredMetadata) -> (Secret, StoredMetadata) {
-        self.with_used_metadata(metadata)
-    }
-
     pub(crate) fn with_used_metadata(
         self,
         mut metadata: StoredMetadata,

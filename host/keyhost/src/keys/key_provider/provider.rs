@@ -4,8 +4,7 @@ pub(super) mod component;
 pub(crate) mod external;
 pub(super) mod native;
 
-use keyhost_sandbox::derivation::Key;
-use keyhost_sandbox::recipe::Recipe;
+use keyhost_sandbox::recipe::{Key, Recipe};
 use keyhost_secrets::secret::Secret;
 
 use super::graph::block::SecretUse;

@@ -120,9 +120,6 @@ pub enum TeamError {
         /// The recovery key.
         key: String,
     },
-    /// A change to the key file breaks a rule. The message ends with help.
-    #[deprecated(note = "keyhost no longer returns it; use `Display`")]
-    Refused(String),
     /// A change to the key file breaks a rule.
     #[doc(hidden)]
     Rule(Message),
@@ -223,8 +220,6 @@ impl Explain for TeamError {
                 "the `recovery` block lists {key}, which is not in {file}",
                 help = "add it with `keyhost team add --recovery`, or remove it from the block"
             ),
-            #[allow(deprecated)]
-            Self::Refused(text) => Message::parse(text),
             Self::Rule(message) => message.clone(),
             Self::OfOtherKey(key, error) => for_key(error.explain(), Some(key)),
         }

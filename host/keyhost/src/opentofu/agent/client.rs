@@ -115,8 +115,7 @@ impl Client {
     /// The agent's error, with its message and [`Blame`](crate::error::Blame).
     pub fn provide(&self, address: &Address, purpose: &Purpose) -> Result<Option<Output>> {
         // `tofu` requests a key several times, and gets the command's one shared key each time.
-        let ignored_path = PathBuf::new();
-        let operation = Operation::SharedKey(address.to_string(), ignored_path);
+        let operation = Operation::SharedKey(address.to_string(), String::new());
         let Some(mut output) = self.request_encryption_key(operation)? else {
             return Ok(None);
         };
@@ -198,8 +197,6 @@ impl Client {
             config: self.config.clone(),
             caller: self.caller.clone(),
             operation,
-            // Only the clients of earlier releases need their errors as plain text.
-            reads_messages: true,
         };
         match self.exchange(&request, payload) {
             Ok((Response::Declined, _)) => Ok(None),

@@ -19,14 +19,11 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use keyhost_config::module_values::declares;
-use keyhost_config::origin::Origin;
 use keyhost_config::target::TargetName;
 
 use super::secrets::check_hidden;
 use super::{Agent, Session};
 use crate::error::Result;
-use crate::keys::key_provider::selection::{plain_variables, writer};
 use crate::opentofu::state_resolution::command_line::CommandLine;
 use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::program;
@@ -231,21 +228,6 @@ impl Invocation {
     /// [`Invocation::directory`] as a path that can be opened, which an empty one cannot.
     fn module(&self) -> PathBuf {
         self.directory.join(".")
-    }
-
-    /// The module's variables that select the key, and for which keyhost has only its default.
-    #[doc(hidden)]
-    #[deprecated(note = "use `KeyProviders::advice_before_rekey`")]
-    pub fn guessed_variables(&self, session: &Session) -> Vec<String> {
-        let providers = session.providers();
-        let module = self.module();
-        let address = writer(providers, &TargetName::State);
-
-        let mut names = plain_variables(providers, address.as_slice());
-        // A wrapper can start `tofu` in any module.
-        names.retain(|name| !self.is_tofu() || declares(&module, name));
-        names.retain(|name| providers.config.variable_origin(name) == Some(&Origin::Default));
-        names.into_iter().map(str::to_owned).collect()
     }
 
     /// Like [`Agent::unlock`], for [`Invocation::session`].

@@ -7,11 +7,9 @@
 //! `TF_ENCRYPTION` start keyhost with a [`Callback`] as its argument, and that process forwards the
 //! [`Call`] in it.
 //!
-//! A client may be another release of keyhost than the agent, so the serialized names must stay,
-//! and a new field of a request needs `serde(default)`. An earlier client must not get a response
-//! that it does not know, so only [`Operation::Tofu`], whose sender is the agent's own program,
-//! gets [`Response::Outdated`]. For another new response, the client says that it knows it, as with
-//! [`AgentRequest::reads_messages`].
+//! If keyhost is upgraded during an apply, the running agent gets its next request from the new
+//! program, and `tofu` needs that key to save the state. So a client's requests for keys must be
+//! valid for the previous release's agent. `compatibility-fc9e3edc.md` tests that.
 
 use std::collections::BTreeMap;
 use std::env;
@@ -40,8 +38,7 @@ use crate::opentofu::state_resolution::caller::Caller;
 use crate::opentofu::state_resolution::loader::Variant;
 use crate::paths::canonical;
 
-/// The protocol version. An agent refuses a request with a higher one. Requests from keyhost 0.1.0
-/// have no version field and count as version 0, which is a subset of this version.
+/// The protocol version. An agent refuses a request with another one.
 pub(crate) const VERSION: u32 = 1;
 
 /// The maximum size of the JSON line, in bytes. The line can hold the metadata of a whole chain of
@@ -57,17 +54,11 @@ const CALL_OPTION: &str = "--keyhost-call";
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct AgentRequest {
-    #[serde(default)]
     pub(crate) version: u32,
     /// The [identity](crate::paths::identity) of the caller's configuration.
     pub(crate) config: PathBuf,
-    #[serde(default)]
     pub(crate) caller: Caller,
-    #[serde(alias = "wanted")]
     pub(crate) operation: Operation,
-    /// Whether the client knows [`Response::Explained`], which keyhost 0.2.0 does not.
-    #[serde(default)]
-    pub(crate) reads_messages: bool,
 }
 
 /// An operation that a client requests. The `String` of a key operation, and of
@@ -81,8 +72,8 @@ pub(crate) enum Operation {
     /// Checks whether the agent serves this caller.
     Presence,
     /// The key for everything that `tofu` writes, as `keyhost external` requests it. The
-    /// path is ignored, and only clients of protocol version 0 set it.
-    SharedKey(String, PathBuf),
+    /// second field is empty. The agent of 0.11 requires it, and may be running during an upgrade.
+    SharedKey(String, String),
     /// A new key for a single file.
     NewKey(String),
     /// The key of existing data.
@@ -112,11 +103,9 @@ pub(crate) struct Call {
     pub(crate) target: TargetName,
     pub(crate) role: Role,
     pub(crate) plaintext: AllowedPlaintext,
-    #[serde(default)]
     pub(crate) keys: DecryptionKeys,
     /// Whether the command re-encrypts the state, as `keyhost rekey` does, and so is expected to
     /// change its readers to the configured ones.
-    #[serde(default)]
     pub(crate) is_rekey: bool,
     /// Whether the agent must back up a local state first, because `tofu` is migrating it to a
     /// method of the module. `tofu` truncates the file before it encrypts, and that method may
@@ -165,7 +154,6 @@ pub(crate) struct AllowedPlaintext {
     pub(crate) states: bool,
     /// Whether `tofu` reads unencrypted plans.
     pub(crate) plans: bool,
-    #[serde(default)]
     pub(crate) remote_states: RemoteDefault,
     /// The data sources that have a target of their own, and whether it accepts unencrypted states.
     /// Empty unless [`Role::lists_sources`].
@@ -175,9 +163,8 @@ pub(crate) struct AllowedPlaintext {
     /// unencrypted data, unless the module's target is `enforced`.
     pub(crate) is_migration: bool,
     /// Whether `tofu` writes states unencrypted, rather than only reading such states.
-    #[serde(default, rename = "writes_states")]
+    #[serde(rename = "writes_states")]
     pub(crate) writes_plaintext_states: bool,
-    #[serde(default)]
     pub(crate) new_plans: NewPlans,
 }
 
@@ -234,7 +221,6 @@ pub(crate) enum Role {
         /// The metadata keys that a written state will have: first this provider's, then those of
         /// the [`Role::Copy`] providers. Empty if the command writes no state, or migrates it.
         /// The agent checks that the module's own `encryption` block could read such a state.
-        #[serde(default)]
         written_keys: Vec<String>,
     },
     /// A key provider that stores a copy of the encrypting provider's metadata under another
@@ -290,8 +276,7 @@ pub(crate) enum Response {
     /// The caller has another configuration, or other variables, and must derive its keys itself.
     Declined,
     /// Like `Declined`, and the reason is that the file at this path has changed. Only
-    /// [`Operation::Tofu`] gets this response, because its sender is the same program as the agent
-    /// and so knows this variant.
+    /// [`Operation::Tofu`] gets this response.
     Outdated(OsString),
     Key(HexKey, StoredMetadata),
     KeyPair {
@@ -302,31 +287,22 @@ pub(crate) enum Response {
     Text(Zeroizing<String>),
     /// The payload holds the decrypted data.
     Plaintext,
-    /// The text of an error, for a request without [`AgentRequest::reads_messages`].
-    Failed(String, Blame),
     Explained(Message, Blame),
 }
 
 impl Response {
     /// The response for an error. It includes the general advice, because the client cannot tell
     /// the error's type.
-    pub(crate) fn failed(error: &Error, reads_messages: bool) -> Self {
-        let message = error.explain().or_help(error.help());
-        if reads_messages {
-            Self::Explained(message, error.blame())
-        } else {
-            Self::Failed(message.to_string(), error.blame())
-        }
+    pub(crate) fn failed(error: &Error) -> Self {
+        Self::Explained(error.explain().or_help(error.help()), error.blame())
     }
 
     /// Turns the response for an error back into an error.
     pub(crate) fn into_result(self) -> Result<Self> {
-        let (message, blame) = match self {
-            Self::Explained(message, blame) => (message, blame),
-            Self::Failed(text, blame) => (Message::parse(&text), blame),
-            other => return Ok(other),
-        };
-        Err(Error::Other { message, blame })
+        match self {
+            Self::Explained(message, blame) => Err(Error::Other { message, blame }),
+            other => Ok(other),
+        }
     }
 }
 
@@ -371,12 +347,12 @@ pub(crate) fn read<T: DeserializeOwned>(stream: impl Read) -> io::Result<(T, Pay
         return Err(invalid(message!("the message is too long")));
     }
 
-    // The version is checked first, because the rest of a newer request may not parse.
+    // The version is checked first, because the rest of such a request may not parse.
     if let Ok(Versioned { version }) = serde_json::from_slice(&bytes[..length])
-        && version > VERSION
+        && version != VERSION
     {
         return Err(invalid(message!(
-            "protocol version {version} is newer than {VERSION}",
+            "protocol version {version} is not version {VERSION}",
             help = "use the same version of keyhost inside and outside `keyhost exec`"
         )));
     }
@@ -534,22 +510,5 @@ impl Callback {
     /// Whether the agent had [`Options::lookup`](crate::agent::Options::lookup) enabled.
     pub fn uses_lookup(&self) -> bool {
         self.call.lookup
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use keyhost_secrets::message::Explain;
-
-    use super::{Response, read};
-    use crate::error::Blame;
-
-    #[test]
-    fn the_error_of_an_earlier_agent_keeps_its_advice() {
-        let line = br#"{"Failed":["a\n  b\nhelp: c","Configuration"]}"#;
-        let (response, _) = read::<Response>(&line[..]).expect("response");
-        let error = response.into_result().err().expect("error");
-        assert_eq!(error.explain().advice(), ["c"]);
-        assert_eq!(error.blame(), Blame::Configuration);
     }
 }

@@ -312,15 +312,12 @@ impl Inventory<'_> {
             launch,
         } = located;
 
-        // The deprecated `Location::warning` has room for only one gap.
-        let mut warning = gaps.first().map(Gap::to_string);
         let mut verdicts = Vec::new();
         for inner in locations {
             let location = Location {
                 inner,
                 launch: launch.clone(),
                 server,
-                warning: warning.take(),
             };
             match self.resolve(&location) {
                 Ok(unit) => {

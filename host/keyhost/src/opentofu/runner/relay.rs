@@ -174,7 +174,7 @@ fn serve(stream: &UnixStream, respond: &mut impl FnMut(Call) -> Result<Payload>)
 
     match respond(call) {
         Ok(output) => protocol::write(stream, &Response::Plaintext, &output),
-        Err(error) => protocol::write(stream, &Response::failed(&error, true), &[]),
+        Err(error) => protocol::write(stream, &Response::failed(&error), &[]),
     }
 }
 

@@ -203,7 +203,7 @@ impl Check {
             let finding = Finding::UnencryptedTestState(lookup::relative(&path));
             // The suggested commands will run in the working directory, not beside the file.
             let is_beside = false;
-            agent.warn(&finding.explain_with(is_beside, shown));
+            agent.warn(&finding.message(is_beside, shown));
         }
     }
 

@@ -131,7 +131,7 @@ fn perform(
             let reasons = providers.skipped_recipients(&parse(address)?)?;
             Ok(Response::Text(reasons.join("\n").into()))
         }
-        Operation::SharedKey(address, _obsolete_path) => {
+        Operation::SharedKey(address, _) => {
             shared_key(agent, &session, loaded, caller, &parse(address)?)
         }
         Operation::NewKey(address) => new_key(agent, &session, &parse(address)?),

@@ -25,21 +25,15 @@ pub(crate) struct Caller {
     pub(crate) workspace: Option<String>,
     /// The process's `KEYHOST_VAR_` variables.
     pub(crate) variables: Vec<(String, Zeroizing<String>)>,
-    #[serde(default)]
     data_directory: OsString,
-    #[serde(default)]
     pub(crate) command: CommandLine,
     /// The `TF_VAR_` variables of a `tofu init`, which evaluates its backend with them.
-    #[serde(default)]
     pub(super) init_variables: Option<Vec<(String, Zeroizing<String>)>>,
     /// See [`is_in_shared_download`].
-    #[serde(default)]
     pub(super) is_in_shared_download: bool,
     /// Whether `tofu` started the process.
-    #[serde(default)]
     pub(crate) is_tofu: bool,
     /// The process's environment, if its inputs are to be compared with the agent's.
-    #[serde(default)]
     pub(crate) environment: Option<Environment>,
 }
 

@@ -39,16 +39,13 @@ pub(crate) struct CommandLine {
     /// The arguments from `TF_CLI_ARGS_<subcommand>` and then `TF_CLI_ARGS`.
     inherited: Vec<String>,
     /// What [`Parser::New`] has in place of `inherited`, if that differs.
-    #[serde(default)]
     newly_inherited: Option<Vec<String>>,
     /// The parser for which the methods answer.
-    #[serde(default)]
     parser: Parser,
     /// See [`CommandLine::why_inexact`].
-    #[serde(default, rename = "doubt")]
+    #[serde(rename = "doubt")]
     why_inexact: Option<String>,
     /// The running `tofu` from which the arguments were read.
-    #[serde(default)]
     pub(crate) process: Option<Process>,
 }
 

@@ -32,7 +32,6 @@ pub(crate) struct Enclosing {
     /// The variables whose values the agent has but its descendant processes did not inherit.
     pub(crate) variables: BTreeSet<String>,
     /// For each of those that descendants do inherit a losing value of, the highest such source.
-    #[serde(default)]
     pub(crate) outranked: BTreeMap<String, Rank>,
     pub(crate) var_files: Vec<PathBuf>,
     /// Whether an inherited `TF_ENCRYPTION` replaced a setting.

@@ -4,8 +4,6 @@ use std::env;
 use std::ffi::{OsStr, OsString};
 use std::path::{self, Path, PathBuf};
 
-use rustix::fs::{Access, access};
-
 use super::environment::Environment;
 
 /// The environment variable that names the program.
@@ -58,10 +56,10 @@ fn skip_shims(program: &OsStr, environment: &Environment) -> Option<OsString> {
     }
 
     let name = path.file_name().unwrap_or(program);
-    let directories = env::split_paths(environment.get("PATH").unwrap_or_default());
-    let found: Vec<PathBuf> = directories
-        .filter_map(|directory| path::absolute(directory.join(name)).ok())
-        .filter(|path| path.is_file() && access(path, Access::EXEC_OK).is_ok())
+    let found: Vec<PathBuf> = which::which_in_all(name, environment.get("PATH"), ".")
+        .into_iter()
+        .flatten()
+        .filter_map(|path| path::absolute(path).ok())
         .collect();
 
     if is_path || found.first().is_some_and(|first| is_shim(first)) {

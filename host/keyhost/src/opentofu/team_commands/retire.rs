@@ -59,8 +59,6 @@ pub struct Retirement<'a> {
     blockers: Vec<Message>,
     /// The fallbacks that accept data from outside the team.
     fallbacks: Vec<Message>,
-    /// The texts of `fallbacks`, which [`Retirement::remaining_fallbacks`] lends out.
-    fallback_texts: Vec<String>,
     /// The number of existing states that are configured with this key file.
     states: usize,
     empty_locations: usize,
@@ -84,7 +82,6 @@ impl<'a> TeamKey<'a> {
             edited: edited.map(identity),
             blockers: Vec::new(),
             fallbacks: Vec::new(),
-            fallback_texts: Vec::new(),
             states: 0,
             empty_locations: 0,
             absent_local_states: Vec::new(),
@@ -135,17 +132,6 @@ impl Retirement<'_> {
     /// The number of the key file's locations in which no workspace has a state.
     pub fn empty_locations(&self) -> usize {
         self.empty_locations
-    }
-
-    /// Describes the fallbacks that still accept data from outside the team. Returns `None` if an
-    /// earlier generation is not retired yet, in which case [`Retirement::finish`] reports the
-    /// fallbacks as an error.
-    #[deprecated(note = "`finish` reports these fallbacks")]
-    pub fn remaining_fallbacks(&self) -> Option<&[String]> {
-        match self.draft.contents.accepted().next() {
-            Some(_) => None,
-            None => Some(&self.fallback_texts),
-        }
     }
 
     /// Retires the earlier generations.

@@ -60,9 +60,9 @@ impl KeyFile {
 
     /// Whether [`KeyFile::unlock`] would ask for a passphrase.
     pub(super) fn is_encrypted(bytes: &[u8]) -> bool {
-        let text = text::decode(bytes);
-        let first = text::lines(&text).next();
-        matches!(first, Some((_, BINARY_HEADER | ARMOR_HEADER)))
+        let is_armored = |text: &str| matches!(text::lines(text).next(), Some((_, ARMOR_HEADER)));
+        bytes.starts_with(BINARY_HEADER.as_bytes())
+            || text::decode(bytes).is_ok_and(|text| is_armored(&text))
     }
 
     /// Parses a file, after asking for its passphrase if `age --passphrase` encrypted it.
@@ -73,16 +73,18 @@ impl KeyFile {
     ) -> Result<Self, Unusable> {
         static DECRYPTED: PromptCache<Zeroizing<Vec<u8>>> = PromptCache::new();
 
-        let text = text::decode(bytes);
-        let lines: Vec<_> = text::lines(&text).map(|(_, line)| line).collect();
+        if !Self::is_encrypted(bytes) {
+            return Ok(Self::parse(&text::decode(bytes)?, name, prompter));
+        }
+
         let armor;
-        let encrypted = match lines.first().copied() {
-            Some(BINARY_HEADER) => bytes,
-            Some(ARMOR_HEADER) => {
-                armor = lines.join("\n");
-                armor.as_bytes()
-            }
-            _ => return Ok(Self::parse(&text, name, prompter)),
+        let encrypted = if bytes.starts_with(BINARY_HEADER.as_bytes()) {
+            bytes
+        } else {
+            let text = text::decode(bytes)?;
+            let lines: Vec<_> = text::lines(&text).map(|(_, line)| line).collect();
+            armor = lines.join("\n");
+            armor.as_bytes()
         };
 
         let file = || Decryptor::new(ArmoredReader::new(encrypted)).map_err(one_line);
@@ -105,7 +107,7 @@ impl KeyFile {
                 reader.read_to_end(&mut plaintext).map_err(one_line)?;
                 Ok(Some(plaintext))
             })?;
-        Ok(Self::parse(&text::decode(&plaintext), name, prompter))
+        Ok(Self::parse(&text::decode(&plaintext)?, name, prompter))
     }
 
     /// Parses unencrypted text, without prompting.

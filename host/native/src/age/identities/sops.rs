@@ -58,7 +58,7 @@ fn read(path: PathBuf) -> Option<Zeroizing<Vec<u8>>> {
 }
 
 fn plain_keys(bytes: &[u8]) -> Vec<PrivateKey> {
-    text::lines(&text::decode(bytes))
+    text::lines(&text::decode(bytes).unwrap_or_default())
         // In its variable, sops accepts several keys on a line.
         .flat_map(|(_, line)| line.split_whitespace())
         .filter_map(plain_key)

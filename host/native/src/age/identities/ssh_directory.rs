@@ -90,7 +90,10 @@ fn public_files() -> impl Iterator<Item = (PathBuf, String)> {
 
     paths.into_iter().filter_map(|path| {
         let bytes = file::read(&path, MAXIMUM_SIZE).ok()?;
-        Some((path.with_extension(""), text::decode(&bytes).to_string()))
+        Some((
+            path.with_extension(""),
+            text::decode(&bytes).ok()?.to_string(),
+        ))
     })
 }
 

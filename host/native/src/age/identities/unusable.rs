@@ -1,5 +1,7 @@
 //! Why a private key cannot be used.
 
+use std::io;
+
 use age::DecryptError;
 use keyhost_secrets::message::{Explain, Message, message};
 
@@ -42,6 +44,12 @@ impl From<String> for Unusable {
 
 /// Recovers the `Unusable` that a passphrase-protected SSH key passes through the `age` crate as an
 /// I/O error.
+impl From<io::Error> for Unusable {
+    fn from(error: io::Error) -> Self {
+        Self::Other(error.explain())
+    }
+}
+
 impl From<DecryptError> for Unusable {
     fn from(error: DecryptError) -> Self {
         let own = match &error {

@@ -5,8 +5,7 @@
 
 use std::collections::HashSet;
 
-use keyhost_sandbox::derivation::Key;
-use keyhost_sandbox::recipe::{Operation, Recipe};
+use keyhost_sandbox::recipe::{Key, Operation, Recipe};
 use keyhost_secrets::shown_text::contains_whole;
 
 pub(crate) const KEY_IN_METADATA: &str =

@@ -8,7 +8,6 @@ use keyhost_config::reference::Address;
 use keyhost_policy::descriptor::{AttributeType, Descriptor};
 use keyhost_policy::grants::Grants;
 use keyhost_policy::kind::PluginKind;
-use keyhost_sandbox::call_state::Reveal;
 use keyhost_sandbox::plugins::component::{Component, Given};
 use keyhost_sandbox::plugins::error::CallError;
 use keyhost_sandbox::plugins::key_provider::KeyResponse;
@@ -59,12 +58,10 @@ pub(crate) struct GuestBlock {
 impl GuestBlock {
     /// The arguments of a call to the component.
     pub(crate) fn given(&self, component: &Component, graph: &DerivationGraph) -> Given {
-        let reveal = self.reveal_callback(component, graph);
         Given {
             attributes: self.attributes.clone(),
             keys: self.keys.iter().map(|(name, _)| name.clone()).collect(),
-            reveal: reveal
-                .map(|reveal| -> Reveal { Arc::new(move |made, key| reveal(&made.into(), key)) }),
+            reveal: self.reveal_callback(component, graph),
         }
     }
 
@@ -76,8 +73,7 @@ impl GuestBlock {
         is_new: bool,
         metadata: Option<&str>,
     ) -> std::result::Result<KeyResponse, CallError> {
-        let reveal = self.reveal_callback(component, graph);
-        component.provide_recipe(&self.given(component, graph), reveal, is_new, metadata)
+        component.provide(&self.given(component, graph), is_new, metadata)
     }
 
     /// A callback that computes keys during a call, if the component has the `secrets` grant.

@@ -1,6 +1,6 @@
 //! Computes a component's secret output strings from the keys in its derivation graph.
 
-use keyhost_sandbox::derivation::{Key, Made, Text, TextStep};
+use keyhost_sandbox::recipe::{Key, Recipe, Text, TextStep};
 use keyhost_secrets::crypto::encoding::{Encoding, encode};
 use keyhost_secrets::crypto::{mac, random};
 use keyhost_secrets::secret::Secret;
@@ -14,9 +14,9 @@ pub(crate) struct SecretStrings {
     graph: DerivationGraph,
     /// The secrets of the block, by attribute.
     inputs: Vec<(String, KeyHandle)>,
-    /// The key that each step of `made` produces.
+    /// The key that each step of `recipe` produces.
     keys: Vec<KeyHandle>,
-    made: Made,
+    recipe: Recipe,
     /// The type of the block. It is part of the HKDF info, so that different types get different
     /// subkeys.
     kind: String,
@@ -25,20 +25,20 @@ pub(crate) struct SecretStrings {
 }
 
 impl SecretStrings {
-    /// Adds the steps that a component recorded in `made` to the graph that holds its `inputs`.
+    /// Adds the steps that a component recorded in `recipe` to the graph that holds its `inputs`.
     pub(crate) fn new(
         mut graph: DerivationGraph,
         inputs: Vec<(String, KeyHandle)>,
-        made: Made,
+        recipe: Recipe,
         kind: &str,
         chooses_keys: bool,
     ) -> Self {
         let keys: Vec<_> = inputs.iter().map(|(_, key)| *key).collect();
         Self {
-            keys: graph.add_recipe(&(&made).into(), &keys),
+            keys: graph.add_recipe(&recipe, &keys),
             graph,
             inputs,
-            made,
+            recipe,
             kind: kind.to_owned(),
             chooses_keys,
         }
@@ -49,8 +49,8 @@ impl SecretStrings {
         let encode_bytes =
             |bytes: Vec<u8>, encoding: Encoding| encode(&Secret::new(bytes), encoding);
 
-        Ok(match &self.made.texts[text.index()] {
-            TextStep::Concealed(number) => self.made.concealed[*number].clone(),
+        Ok(match &self.recipe.texts[text.index()] {
+            TextStep::Concealed(number) => self.recipe.concealed[*number].clone(),
             TextStep::Random { length, encoding } => {
                 encode_bytes(random::bytes(*length as usize)?, *encoding)
             }
@@ -101,7 +101,7 @@ impl SecretStrings {
 
 #[cfg(test)]
 mod tests {
-    use keyhost_sandbox::derivation::{Made, Step};
+    use keyhost_sandbox::recipe::{Operation, Recipe};
     use keyhost_secrets::secret::Secret;
 
     use super::{DerivationGraph, KeyError, SecretStrings};
@@ -120,10 +120,10 @@ mod tests {
                 graph.add_key(key(2), "`other`".to_owned()),
             ),
         ];
-        let mut made = Made::default();
-        let [one, other] = [0, 1].map(|number| made.add(Step::Given(number)));
-        let both = made.add(Step::Xor(one, other));
-        let strings = SecretStrings::new(graph, inputs.to_vec(), made, "session", false);
+        let mut recipe = Recipe::default();
+        let [one, other] = [0, 1].map(|number| recipe.add(Operation::Given(number)));
+        let both = recipe.add(Operation::Xor(one, other));
+        let strings = SecretStrings::new(graph, inputs.to_vec(), recipe, "session", false);
         let missing = KeyError::Weak(Weakness::Without("other".to_owned()));
         assert_eq!(strings.key(one), Err(missing));
         assert_eq!(strings.key(both).map(|key| key.len()), Ok(32));
@@ -136,11 +136,11 @@ mod tests {
             (false, Err(KeyError::Weak(Weakness::Concealed))),
             (true, Ok(concealed.clone())),
         ] {
-            let mut made = Made::default();
-            made.concealed.push(concealed.clone());
-            let key = made.add(Step::Concealed(0));
+            let mut recipe = Recipe::default();
+            recipe.concealed.push(concealed.clone());
+            let key = recipe.add(Operation::Concealed(0));
             let graph = DerivationGraph::default();
-            let strings = SecretStrings::new(graph, Vec::new(), made, "session", chooses_keys);
+            let strings = SecretStrings::new(graph, Vec::new(), recipe, "session", chooses_keys);
             assert_eq!(strings.key(key), expected);
         }
     }

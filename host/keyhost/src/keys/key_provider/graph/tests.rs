@@ -1,4 +1,4 @@
-use keyhost_sandbox::derivation::{Made, Pbkdf2, Step};
+use keyhost_sandbox::recipe::{Operation, Recipe};
 use keyhost_secrets::crypto::HashFunction;
 use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
 use keyhost_secrets::secret::Secret;
@@ -12,23 +12,21 @@ use crate::keys::key_provider::metadata::MetadataError;
 impl DerivationGraph {
     fn add_steps(
         &mut self,
-        steps: &[Step],
+        steps: &[Operation],
         given: &[KeyHandle],
         concealed: &[Secret],
     ) -> Vec<KeyHandle> {
-        let made = Made {
-            steps: steps.to_vec(),
-            texts: Vec::new(),
-            concealed: concealed.to_vec(),
-        };
-        self.add_recipe(&(&made).into(), given)
+        let mut recipe = Recipe::default();
+        recipe.operations = steps.to_vec();
+        recipe.concealed = concealed.to_vec();
+        self.add_recipe(&recipe, given)
     }
 }
 
 /// Runs `steps` on one input and one concealed secret, and returns the key of the last step.
 fn run_steps(
     given: impl FnOnce(&mut DerivationGraph) -> KeyHandle,
-    steps: Vec<Step>,
+    steps: Vec<Operation>,
 ) -> (DerivationGraph, KeyHandle) {
     let mut graph = DerivationGraph::default();
     let given = [given(&mut graph)];
@@ -46,42 +44,55 @@ fn passphrase(graph: &mut DerivationGraph) -> KeyHandle {
     graph.add_passphrase(Secret::new(vec![b'p'; 16]), "`passphrase`".to_owned())
 }
 
+struct Pbkdf2 {
+    salt: Vec<u8>,
+    salt_is_random: bool,
+    iterations: u32,
+    length: u32,
+}
+
 /// Steps that derive a strong key from the input, with `change` applied to the parameters.
-fn derivation(change: impl FnOnce(&mut Pbkdf2)) -> Vec<Step> {
-    let mut steps = Made::default();
-    let password = steps.add(Step::Given(0));
+fn derivation(change: impl FnOnce(&mut Pbkdf2)) -> Vec<Operation> {
+    let mut steps = Recipe::default();
+    let password = steps.add(Operation::Given(0));
     let mut derivation = Pbkdf2 {
-        password,
         salt: vec![2; 16],
         salt_is_random: true,
         iterations: 200_000,
         length: 16,
-        hash: HashFunction::Sha256,
     };
     change(&mut derivation);
-    steps.add(Step::Pbkdf2(derivation));
-    steps.steps
+    let algorithm = Algorithm::Pbkdf2 {
+        iterations: derivation.iterations,
+        hash: HashFunction::Sha256,
+    };
+    steps.add(Operation::Derive {
+        input: password,
+        kdf: Kdf::new(algorithm, derivation.salt, derivation.length),
+        salt_is_random: derivation.salt_is_random,
+    });
+    steps.operations
 }
 
 /// Appends the step `with`, then a step that XORs its key with the key of the last of `steps`.
-fn xored(mut steps: Vec<Step>, with: Step) -> Vec<Step> {
-    let mut all = Made::default();
+fn xored(mut steps: Vec<Operation>, with: Operation) -> Vec<Operation> {
+    let mut all = Recipe::default();
     let mut last = None;
     for step in steps.drain(..) {
         last = Some(all.add(step));
     }
     let other = all.add(with);
-    all.add(Step::Xor(last.expect("a step"), other));
-    all.steps
+    all.add(Operation::Xor(last.expect("a step"), other));
+    all.operations
 }
 
 /// Tests the PBKDF2 and XOR rules of "Keys that may encrypt" in `docs/reference/threat-model.md`, at each
 /// minimum and just below it.
 #[test]
 fn only_strong_keys_may_encrypt() {
-    let given = || vec![Step::Given(0)];
+    let given = || vec![Operation::Given(0)];
     type Given = Box<dyn FnOnce(&mut DerivationGraph) -> KeyHandle>;
-    let cases: Vec<(&str, Given, Vec<Step>, Option<Weakness>)> = vec![
+    let cases: Vec<(&str, Given, Vec<Operation>, Option<Weakness>)> = vec![
         ("a key of 16 bytes", Box::new(key(16)), given(), None),
         (
             "a key of 15 bytes",
@@ -142,19 +153,19 @@ fn only_strong_keys_may_encrypt() {
         (
             "concealed bytes",
             Box::new(key(32)),
-            vec![Step::Concealed(0)],
+            vec![Operation::Concealed(0)],
             Some(Weakness::Concealed),
         ),
         (
             "a derivation combined with its own input",
             Box::new(key(16)),
-            xored(derivation(|_| {}), Step::Given(0)),
+            xored(derivation(|_| {}), Operation::Given(0)),
             Some(Weakness::Twice),
         ),
         (
             "a derivation combined with concealed bytes",
             Box::new(key(16)),
-            xored(derivation(|_| {}), Step::Concealed(0)),
+            xored(derivation(|_| {}), Operation::Concealed(0)),
             Some(Weakness::Concealed),
         ),
     ];
@@ -181,12 +192,12 @@ fn an_encryption_key_must_depend_on_every_secret() {
     // HMAC pads keys with zeros, so this key is equivalent to the first.
     let padded = graph.add_key(key(1, 8), "`padded`".to_owned());
     let given = [one, other, padded];
-    let mut steps = Made::default();
-    let [a, b, c] = [0, 1, 2].map(|number| steps.add(Step::Given(number)));
-    let both = steps.add(Step::Xor(a, b));
-    let twice = steps.add(Step::Xor(both, a));
-    let padded = steps.add(Step::Xor(both, c));
-    let keys = graph.add_steps(&steps.steps, &given, &[]);
+    let mut steps = Recipe::default();
+    let [a, b, c] = [0, 1, 2].map(|number| steps.add(Operation::Given(number)));
+    let both = steps.add(Operation::Xor(a, b));
+    let twice = steps.add(Operation::Xor(both, a));
+    let padded = steps.add(Operation::Xor(both, c));
+    let keys = graph.add_steps(&steps.operations, &given, &[]);
     let given = [("one".to_owned(), one), ("other".to_owned(), other)];
     for (key, expected) in [
         (both, None),
@@ -219,12 +230,12 @@ fn a_low_iteration_count_is_found_in_a_nested_derivation() {
         derivation.iterations = 1;
         derivation.salt = vec![2];
     });
-    let (graph, last) = run_steps(passphrase, xored(cheap, Step::Concealed(0)));
+    let (graph, last) = run_steps(passphrase, xored(cheap, Operation::Concealed(0)));
     assert_eq!(
         check_cost(&graph.derivations(last)),
         Err(MetadataError::Cheap(1))
     );
-    let (graph, last) = run_steps(key(16), vec![Step::Given(0)]);
+    let (graph, last) = run_steps(key(16), vec![Operation::Given(0)]);
     assert_eq!(check_cost(&graph.derivations(last)), Ok(()));
 }
 
@@ -234,17 +245,23 @@ fn a_key_that_cannot_be_computed_reports_the_cause() {
     for (name, graph, expected) in [
         (
             "equal keys",
-            run_steps(key(16), xored(vec![Step::Given(0)], Step::Given(0))),
+            run_steps(
+                key(16),
+                xored(vec![Operation::Given(0)], Operation::Given(0)),
+            ),
             KeyError::Zeros,
         ),
         (
             "keys of two lengths",
-            run_steps(key(16), xored(vec![Step::Given(0)], Step::Concealed(0))),
+            run_steps(
+                key(16),
+                xored(vec![Operation::Given(0)], Operation::Concealed(0)),
+            ),
             KeyError::Lengths(16, 32),
         ),
         (
             "a passphrase",
-            run_steps(passphrase, vec![Step::Given(0)]),
+            run_steps(passphrase, vec![Operation::Given(0)]),
             KeyError::Passphrase,
         ),
         (
@@ -264,7 +281,7 @@ fn a_key_that_cannot_be_computed_reports_the_cause() {
 fn a_derivation_graph_yields_the_expected_key_and_description() {
     let steps = xored(
         derivation(|derivation| derivation.iterations = 1000),
-        Step::Given(0),
+        Operation::Given(0),
     );
     let (graph, last) = run_steps(key(16), steps);
     let key = graph.compute_key(last, &DerivedKeys::default());
@@ -281,12 +298,12 @@ fn a_derivation_graph_yields_the_expected_key_and_description() {
 
 #[test]
 fn a_deep_derivation_graph_gets_a_short_description_and_does_not_overflow_the_stack() {
-    let mut steps = Made::default();
-    let mut last = steps.add(Step::Given(0));
+    let mut steps = Recipe::default();
+    let mut last = steps.add(Operation::Given(0));
     for _ in 0..30_000 {
-        last = steps.add(Step::Xor(last, last));
+        last = steps.add(Operation::Xor(last, last));
     }
-    let (graph, key) = run_steps(key(16), steps.steps);
+    let (graph, key) = run_steps(key(16), steps.operations);
     assert!(graph.explain(key).len() < 10_000);
     let computed = graph.compute_key(key, &DerivedKeys::default());
     assert_eq!(computed, Err(KeyError::Zeros));

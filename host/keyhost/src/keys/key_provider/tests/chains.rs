@@ -7,8 +7,7 @@ use std::sync::Arc;
 use keyhost_config::reference::Address;
 use keyhost_config::source::Source;
 use keyhost_config::syntax::Syntax;
-use keyhost_sandbox::derivation::{Made, Step};
-use keyhost_sandbox::recipe::Recipe;
+use keyhost_sandbox::recipe::{Operation, Recipe};
 
 use crate::keys::key_provider::provider::ProvidedKey;
 use crate::keys::key_provider::{KeyProvider, NewKey, ProviderError, Registry};
@@ -149,10 +148,9 @@ fn a_components_service_description_includes_its_attributes_only_with_a_network_
 #[test]
 fn a_key_with_a_large_recipe_is_too_big_to_cache() {
     for (length, expected) in [(32, true), (1 << 20, false)] {
-        let mut made = Made::default();
-        made.concealed.push(Secret::new(vec![7; length]));
-        let key = made.add(Step::Concealed(0));
-        let recipe = Recipe::from(&made);
+        let mut recipe = Recipe::default();
+        recipe.concealed.push(Secret::new(vec![7; length]));
+        let key = recipe.add(Operation::Concealed(0));
         let is_small = ProvidedKey::Recipe { recipe, key }.is_small();
         assert_eq!(is_small, expected, "{length} bytes");
     }

@@ -3,8 +3,9 @@
 use keyhost_policy::descriptor::{Attribute, AttributeType, Descriptor};
 use keyhost_policy::grants::Grants;
 use keyhost_policy::kind::PluginKind;
-use keyhost_sandbox::derivation::{Made, Pbkdf2, Step};
+use keyhost_sandbox::recipe::{Operation, Recipe};
 use keyhost_secrets::crypto::HashFunction;
+use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
 use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
 use keyhost_secrets::secret::Secret;
 
@@ -108,17 +109,18 @@ fn an_input_that_cancels_out_of_a_decryption_key_is_unused() {
         let key = graph.add_key(Secret::new(vec![byte; 16]), name.to_owned());
         (name.to_owned(), key)
     });
-    let mut steps = Made::default();
-    let [a, b] = [0, 1].map(|number| steps.add(Step::Given(number)));
-    let derived = steps.add(Step::Pbkdf2(Pbkdf2 {
-        password: a,
-        salt: vec![3; 16],
-        salt_is_random: false,
+    let mut steps = Recipe::default();
+    let [a, b] = [0, 1].map(|number| steps.add(Operation::Given(number)));
+    let algorithm = Algorithm::Pbkdf2 {
         iterations: 200_000,
-        length: 16,
         hash: HashFunction::Sha256,
-    }));
-    let mut xor = |one, other| steps.add(Step::Xor(one, other));
+    };
+    let derived = steps.add(Operation::Derive {
+        input: a,
+        kdf: Kdf::new(algorithm, vec![3; 16], 16),
+        salt_is_random: false,
+    });
+    let mut xor = |one, other| steps.add(Operation::Xor(one, other));
     let both = xor(a, b);
     let mask = xor(a, derived);
     let masked = xor(derived, b);

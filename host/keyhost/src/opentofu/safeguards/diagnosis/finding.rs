@@ -9,7 +9,6 @@ use super::errored;
 use crate::error::UnitError;
 use crate::opentofu::safeguards::guard;
 use crate::opentofu::state_resolution::neighbour;
-use crate::opentofu::state_resolution::standalone::find_config;
 use crate::opentofu::state_resolution::tree::STACK_FILE;
 use crate::paths::module_name;
 
@@ -41,9 +40,6 @@ pub enum Finding {
     PlaintextBackend(String),
     /// The module requires this variable, and `keyhost exec` hid its `TF_VAR_…` value from `tofu`.
     HiddenVariable(String),
-    /// The `terraform_remote_state` data source of this name rejects its unencrypted state.
-    #[deprecated(note = "no longer reported, because `tofu` names the data source")]
-    UnencryptedRemoteState(String),
     /// `tofu test` saved the resources that it could not destroy in this file.
     UnencryptedTestState(PathBuf),
     /// The command reached the unencrypted state of this module, which does not use keyhost.
@@ -69,47 +65,9 @@ pub enum Finding {
 }
 
 impl Finding {
-    /// Describes the finding and its remedy. The argument `keyhost` is the prefix of
-    /// suggested keyhost commands, and `quote` turns a path into a shell word.
-    pub fn message(&self, keyhost: &str, quote: fn(&Path) -> String) -> String {
-        let entered = match self {
-            // Only a configuration that is found by lookup depends on the working directory.
-            Self::ErroredState(directory) | Self::EncryptedPush { directory, .. }
-                if keyhost == "keyhost"
-                    && !directory.as_os_str().is_empty()
-                    && matches!(find_config(directory), Ok(Some(_))) =>
-            {
-                Some(directory)
-            }
-            _ => None,
-        };
-
-        let cd = entered.map_or_else(String::new, |path| format!("cd {} && ", quote(path)));
-        self.compose(&cd, keyhost, entered.is_some(), quote)
-            .to_string()
-    }
-
-    /// Like [`Finding::message`], for a caller that completes the commands itself. `is_beside` says
-    /// that they will run in the directory of the finding's file.
-    #[doc(hidden)]
-    pub fn explain_with(&self, is_beside: bool, quote: fn(&Path) -> String) -> Message {
-        self.compose("", "keyhost", is_beside, quote)
-    }
-
-    /// The text of [`Finding::explain_with`].
-    #[doc(hidden)]
-    pub fn plain_message(&self, is_beside: bool, quote: fn(&Path) -> String) -> String {
-        self.explain_with(is_beside, quote).to_string()
-    }
-
-    /// `cd` precedes the command that pushes a state.
-    fn compose(
-        &self,
-        cd: &str,
-        keyhost: &str,
-        is_beside: bool,
-        quote: fn(&Path) -> String,
-    ) -> Message {
+    /// Describes the finding and its remedy. `is_beside` says that the suggested commands will run in
+    /// the directory of the finding's file, and `quote` turns a path into a shell word.
+    pub fn message(&self, is_beside: bool, quote: fn(&Path) -> String) -> Message {
         let shown = shown_text::path;
         let file = |path: &Path| match path.file_name() {
             Some(name) if is_beside => quote(Path::new(name)),
@@ -128,17 +86,17 @@ impl Finding {
                 message!(
                     "{} is not encrypted yet",
                     shown(path),
-                    help = "encrypt it with `{keyhost} rekey --migrate-from unencrypted`"
+                    help = "encrypt it with `keyhost rekey --migrate-from unencrypted`"
                 )
             }
             Self::PossiblyUnencryptedBackend(_) => message!(
                 "the state in the backend is not encrypted",
-                help = "if it has never been encrypted, run `{keyhost} rekey --migrate-from unencrypted`; with Terragrunt, do so for its dependencies too"
+                help = "if it has never been encrypted, run `keyhost rekey --migrate-from unencrypted`; with Terragrunt, do so for its dependencies too"
             ),
             Self::UnencryptedBackup(path) => message!(
                 "{} is still unencrypted",
                 shown(path),
-                help = "delete it, or run `{keyhost} state encrypt --in-place {}`",
+                help = "delete it, or run `keyhost state encrypt --in-place {}`",
                 file(path)
             ),
             Self::UnencryptedTestState(path) => message!(
@@ -162,7 +120,7 @@ impl Finding {
                 message!(
                     "{} is encrypted, and `tofu state push` accepts only unencrypted input",
                     shown(&path),
-                    help = "once the backend works again, run `{cd}{keyhost} state decrypt {file} | {keyhost} exec -- {tofu} state push -`, and then delete that file",
+                    help = "once the backend works again, run `keyhost state decrypt {file} | keyhost exec -- {tofu} state push -`, and then delete that file",
                     help = "if the state is still locked, it first needs a `force-unlock`; see docs/guide/recovery.md#the-backend-is-down"
                 )
             }
@@ -185,7 +143,7 @@ impl Finding {
                 message!(
                     "{} is encrypted, and `tofu state push` accepts only unencrypted input",
                     shown(&path),
-                    help = "run `{cd}{keyhost} state decrypt {file} | {keyhost} exec -- {tofu} state push{force} -`"
+                    help = "run `keyhost state decrypt {file} | keyhost exec -- {tofu} state push{force} -`"
                 )
             }
             Self::ModuleFallback(method) => message!(
@@ -212,11 +170,6 @@ impl Finding {
                 "{} still stops tofu from running without keyhost",
                 shown(path),
                 help = "delete it once every workspace is migrated"
-            ),
-            #[allow(deprecated)]
-            Self::UnencryptedRemoteState(name) => message!(
-                "the state that data.terraform_remote_state.{name} reads is not encrypted",
-                help = "encrypt that state, or see docs/reference/troubleshooting.md#an-unencrypted-remote-state"
             ),
             Self::HiddenVariable(name) => message!(
                 "the module requires the variable {name}, but tofu did not get TF_VAR_{name}",

@@ -27,9 +27,6 @@ use crate::error::Result;
 use crate::opentofu::state_resolution::backend::Backend;
 
 /// The inputs that the `states` block adds to a configuration.
-///
-/// The agent's protocol has this type as part of a `Variant`, and its two sides may be different
-/// versions of keyhost. So a new field needs `serde(default)`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct StateVariables {
     /// The `var_files` of this location.
@@ -39,7 +36,6 @@ pub(crate) struct StateVariables {
     /// module's declarations set.
     pub(crate) undeclared: BTreeSet<String>,
     /// Whether several declarations match and disagree. It selects the error message.
-    #[serde(default)]
     is_ambiguous: bool,
 }
 

@@ -225,7 +225,6 @@ impl Retirement<'_> {
 
     fn add_fallback(&mut self, problem: Message) {
         if !self.fallbacks.contains(&problem) {
-            self.fallback_texts.push(problem.to_string());
             self.fallbacks.push(problem);
         }
     }

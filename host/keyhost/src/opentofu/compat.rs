@@ -1,6 +1,0 @@
-//! Deprecated names, kept for existing callers.
-
-#![allow(deprecated)]
-
-pub mod names;
-pub mod run;

@@ -1,6 +1,0 @@
-//! Deprecated names, kept for existing callers.
-
-#![allow(deprecated)]
-
-pub(crate) mod message;
-pub mod watched;
