@@ -16,7 +16,7 @@ impl Default for Registry {
             let attributes = native.describe().attributes;
             let provider =
                 ProviderType::new(descriptor(native.name, attributes), |settings, prompter| {
-                    native.configure_with(settings, prompter)
+                    native.configure(settings, prompter)
                 });
             registry.0.insert(native.name.to_owned(), provider);
         }

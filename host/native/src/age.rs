@@ -107,12 +107,12 @@ impl KeyProvider for Age {
         let key = random::bytes(KEY_LENGTH)
             .map(Secret::new)
             .map_err(|error| Error::Failed(error.to_string()))?;
-        let metadata = self.recipients.wrap_with(&key, &self.prompter)?;
+        let metadata = self.recipients.wrap(&key, &self.prompter)?;
         Ok(NewKey { key, metadata })
     }
 
     fn stored_key(&self, metadata: &str) -> Result<Secret> {
-        self.identities.unwrap_key_with(metadata, &self.prompter)
+        self.identities.unwrap_key(metadata, &self.prompter)
     }
 
     fn has_public_keys(&self) -> bool {

@@ -11,7 +11,7 @@ use keyhost_secrets::secret::Secret;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
-use crate::prompter::{Prompter, default_prompter};
+use crate::prompter::Prompter;
 
 /// The result of a native key provider's operation.
 pub type Result<T> = std::result::Result<T, Error>;
@@ -76,17 +76,11 @@ impl Native {
         }
     }
 
-    /// Validates a block, and creates a provider from it.
+    /// Validates a block, and creates a provider that sends its prompts to `prompter`.
     ///
     /// # Errors
     /// [`Error::Configuration`] if the block is invalid.
-    pub fn configure(&self, settings: Settings) -> Result<Box<dyn KeyProvider>> {
-        self.configure_with(settings, &default_prompter())
-    }
-
-    /// Like [`Native::configure`], and sends the provider's prompts to `prompter`.
-    #[doc(hidden)]
-    pub fn configure_with(
+    pub fn configure(
         &self,
         settings: Settings,
         prompter: &Arc<dyn Prompter>,

@@ -13,9 +13,6 @@ pub const EXPORT: &str = "keyhost:plugin/kms-provider";
 /// The name of the `kms-provider-v2` interface, without its version.
 pub const EXPORT_V2: &str = "keyhost:plugin/kms-provider-v2";
 
-/// The world of the `kms-provider` interface.
-pub const WORLD: &str = "kms-provider-plugin";
-
 /// The size limit of a component's JSON description of its service, in bytes. It is more than twice
 /// the limit on one request's values, since a field may be in both the wrap and the unwrap request.
 const MAX_DESCRIPTION: usize = 640 << 10;

@@ -142,15 +142,6 @@ impl Message {
         self
     }
 
-    /// Removes `suffix`, and any repetitions of it, from the end of the summary.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn without_suffix(mut self, suffix: &str) -> Self {
-        self.summary = self.summary.trim_end_matches(suffix).to_owned();
-        self.place_length = 0;
-        self
-    }
-
     /// Ends the summary with words that only say where the failure happened, such as ` in app`.
     #[doc(hidden)]
     #[must_use]

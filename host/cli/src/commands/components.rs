@@ -36,7 +36,7 @@ pub(crate) fn run(global: &Global, command: &Components) -> anyhow::Result<()> {
 pub(super) fn read_listing(global: &Global, operands: &[PathBuf]) -> Result<Listing, CommandEnded> {
     let has_directory = operands.iter().any(|operand| operand.is_dir());
     let selected = has_directory.then(|| selected_config(global)).flatten();
-    Listing::read_with_selected(operands, selected.as_deref()).map_err(print_errors)
+    Listing::read(operands, selected.as_deref()).map_err(print_errors)
 }
 
 /// The configuration that `--config` or `KEYHOST_CONFIG` names.

@@ -327,11 +327,12 @@ fn check_recipients(file: &str, directory: &Path) -> anyhow::Result<()> {
     let age =
         keyhost_native::named("age").context("keyhost was built without the `age` feature")?;
     let attributes = [("recipients_file".to_owned(), file.into())];
-    age.configure(keyhost_native::Settings {
+    let settings = keyhost_native::Settings {
         attributes: attributes.into_iter().collect(),
         directory: directory.to_owned(),
         ..Default::default()
-    })?;
+    };
+    age.configure(settings, &keyhost_native::default_prompter())?;
     Ok(())
 }
 

@@ -176,14 +176,6 @@ fn templates(value: &Value) -> Vec<String> {
     found
 }
 
-/// The variables that a module's own `encryption` block depends on.
-///
-/// # Errors
-/// [`ConfigError`] if the module's files are invalid.
-pub fn encryption_variables(directory: &Path) -> Result<BTreeSet<String>, ConfigError> {
-    Ok(VariableRoles::read(directory, &Inputs::default())?.encryption)
-}
-
 /// The names of a module's variables, by how `tofu` treats them.
 #[derive(Default)]
 #[non_exhaustive]

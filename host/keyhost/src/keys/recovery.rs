@@ -64,7 +64,7 @@ impl RecoveryIdentity {
     /// [`Error::Recovery`] if the file has no usable key.
     pub fn load_with(&self, callbacks: Arc<dyn Callbacks>) -> Result<()> {
         self.identities
-            .load_with(&prompter(callbacks))
+            .load(&prompter(callbacks))
             .map_err(|error| Error::Recovery(error.to_string()))
     }
 
@@ -82,7 +82,7 @@ impl RecoveryIdentity {
         self.keys.get_or_try_insert(entry, || {
             let key = self
                 .identities
-                .unwrap_key_with(entry, prompter)
+                .unwrap_key(entry, prompter)
                 .map_err(|error| error.explain())?;
             Ok(DecryptionKey {
                 key,
@@ -114,7 +114,7 @@ pub(crate) fn wrap(
     };
 
     let entry = recipients
-        .wrap_with(&output.keys.encryption_key, prompter)
+        .wrap(&output.keys.encryption_key, prompter)
         .map_err(invalid)?;
     check_size(&entry).map_err(invalid)?;
     insert(output, entry)

@@ -97,13 +97,6 @@ impl<'a> TeamKey<'a> {
             .contains(&"file")
     }
 
-    /// Whether the block's `file` attribute depends on `variable`.
-    pub fn depends_on(&self, variable: &str) -> bool {
-        self.providers
-            .config
-            .attribute_uses(&self.block.address, "file", variable)
-    }
-
     /// The path of the key file.
     pub fn path(&self) -> &Path {
         &self.block.path

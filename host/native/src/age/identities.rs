@@ -47,7 +47,7 @@ use parking_lot::Mutex;
 use super::members::SECRET_PREFIX;
 use super::text::one_line;
 use super::wrapped_key::{WrappedKey, damaged};
-use crate::prompter::{Prompter, default_prompter};
+use crate::prompter::Prompter;
 use crate::provider::{Error, Result};
 use prompt::PromptCache;
 use search::KeySearch;
@@ -136,18 +136,11 @@ impl Identities {
         }
     }
 
-    /// Reads every source now instead of on first use.
+    /// Reads every source now instead of on first use. The keys send their prompts to `prompter`.
     ///
     /// # Errors
     /// [`Error::AccessDenied`] if a source has no usable key.
-    pub fn load(&self) -> Result<()> {
-        self.load_with(&default_prompter())
-    }
-
-    /// Like [`Identities::load`]. The private keys that this call loads send all their prompts to
-    /// `prompter`.
-    #[doc(hidden)]
-    pub fn load_with(&self, prompter: &Arc<dyn Prompter>) -> Result<()> {
+    pub fn load(&self, prompter: &Arc<dyn Prompter>) -> Result<()> {
         let mut sources = self.sources.lock();
         let unloaded = sources.iter_mut().filter(|lazy| lazy.loaded.is_none());
         for LazySource { source, loaded } in unloaded {
@@ -166,18 +159,12 @@ impl Identities {
         Ok(())
     }
 
-    /// Decrypts the data key in stored metadata.
+    /// Decrypts the data key in stored metadata. The private keys that this call loads send all
+    /// their prompts to `prompter`.
     ///
     /// # Errors
     /// [`Error::AccessDenied`], with the reason for each unusable key, or [`Error::Metadata`].
-    pub fn unwrap_key(&self, metadata: &str) -> Result<Secret> {
-        self.unwrap_key_with(metadata, &default_prompter())
-    }
-
-    /// Like [`Identities::unwrap_key`]. The private keys that this call loads send all their
-    /// prompts to `prompter`.
-    #[doc(hidden)]
-    pub fn unwrap_key_with(&self, metadata: &str, prompter: &Arc<dyn Prompter>) -> Result<Secret> {
+    pub fn unwrap_key(&self, metadata: &str, prompter: &Arc<dyn Prompter>) -> Result<Secret> {
         let wrapped = WrappedKey::parse(metadata)?;
         let may_prompt = true;
         let key = self.find(&wrapped.ssh_tags(), may_prompt, prompter, |key| {

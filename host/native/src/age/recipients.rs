@@ -95,17 +95,12 @@ impl Recipients {
         &self.skipped
     }
 
-    /// Encrypts a data key to every recipient and returns the metadata to store.
+    /// Encrypts a data key to every recipient and returns the metadata to store. Plugins send their
+    /// prompts to `prompter`.
     ///
     /// # Errors
     /// [`Error::Failed`] if a plugin fails, or forbids the other keys.
-    pub fn wrap(&self, key: &Secret) -> Result<String> {
-        self.wrap_with(key, &default_prompter())
-    }
-
-    /// Like [`Recipients::wrap`], and sends the prompts of plugins to `prompter`.
-    #[doc(hidden)]
-    pub fn wrap_with(&self, key: &Secret, prompter: &Arc<dyn Prompter>) -> Result<String> {
+    pub fn wrap(&self, key: &Secret, prompter: &Arc<dyn Prompter>) -> Result<String> {
         let file = encrypt(&self.keys, key.expose(), Format::AsciiArmor, prompter)?;
         WrappedKey::serialize(&file, self.describe(), None)
     }

@@ -7,23 +7,6 @@ mod prf;
 use pbkdf2::pbkdf2;
 
 use super::HashFunction;
-use crate::secret::Secret;
-use crate::threads;
-
-/// One derivation.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Job {
-    /// The password.
-    pub password: Secret,
-    /// The salt.
-    pub salt: Vec<u8>,
-    /// The iteration count, at least 1.
-    pub iterations: u32,
-    /// The length of the derived key in bytes, at least 1.
-    pub key_length: u32,
-    /// The hash function of the HMAC.
-    pub hash: HashFunction,
-}
 
 /// The cost of a derivation: its iterations plus the salt's full hash blocks, multiplied by the
 /// number of output blocks.
@@ -43,16 +26,6 @@ pub fn lanes() -> usize {
         return lanes;
     }
     1
-}
-
-/// Derives the keys in parallel, and returns them in the order of the jobs.
-pub fn derive(jobs: &[Job]) -> Vec<Secret> {
-    threads::map(jobs, threads::cores() * lanes(), |job| {
-        let mut key = vec![0; job.key_length as usize];
-        let password = job.password.expose();
-        derive_into(password, &job.salt, job.iterations, job.hash, &mut key);
-        Secret::new(key)
-    })
 }
 
 pub(super) fn derive_into(

@@ -233,7 +233,7 @@ fn type_name<'a>(global: &Global, operand: &'a Path) -> Result<Option<&'a str>, 
     }
 
     let config = global.config_path();
-    if Listing::read(slice::from_ref(&config)).is_ok_and(|listing| listing.has_type(name)) {
+    if Listing::read(slice::from_ref(&config), None).is_ok_and(|listing| listing.has_type(name)) {
         return Err(UsageError::new(message!(
             "{name} is both a directory and a configured type",
             help = "write ./{name} for the directory, or add `--config {}` for the type",

@@ -99,7 +99,7 @@ fn warn_if_keys_unused(command: &Exec, setup: &Setup) {
 /// Prints the errors that the agent returned to `tofu`. They are only warnings if the command
 /// succeeded despite them.
 fn report_failed_requests(setup: &Setup, succeeded: bool) {
-    let failures = diagnosis::failures_with_sessions(&setup.agent);
+    let failures = diagnosis::failures(&setup.agent);
     let count = failures.len();
     for (failure, session) in failures {
         // Under a wrapper, each failure may concern another module, with another team key.

@@ -54,7 +54,7 @@ pub(super) fn run(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> a
         modules::note_skipped(&entry);
         let advice = shared_advice.clone().about(&entry.directory, None);
         let complete = |line: &str| advice.complete(line);
-        if let Some(warning) = retirement.examine_with_advice(&mut inventory, entry, complete) {
+        if let Some(warning) = retirement.examine(&mut inventory, entry, complete) {
             stderr::warning(&Message::parse(&warning));
         }
         modules::check_interrupt()?;

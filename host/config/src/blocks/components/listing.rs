@@ -58,22 +58,12 @@ struct Setting {
 
 impl Listing {
     /// Reads the named files, and each `keyhost.hcl` and `keyhost.json` below the named directories.
+    /// If there is a directory, it also reads the configuration that `--config` or `KEYHOST_CONFIG`
+    /// has `selected`.
     ///
     /// # Errors
     /// An error for each file that is invalid or cannot be read.
-    pub fn read(paths: &[PathBuf]) -> Result<Self, Vec<ConfigError>> {
-        Self::read_with_selected(paths, None)
-    }
-
-    /// Like [`Listing::read`]. If one of the `paths` is a directory, it also reads the configuration
-    /// that `--config` or `KEYHOST_CONFIG` has `selected`.
-    ///
-    /// # Errors
-    /// As for [`Listing::read`].
-    pub fn read_with_selected(
-        paths: &[PathBuf],
-        selected: Option<&Path>,
-    ) -> Result<Self, Vec<ConfigError>> {
+    pub fn read(paths: &[PathBuf], selected: Option<&Path>) -> Result<Self, Vec<ConfigError>> {
         let mut listing = Self::default();
         let mut errors = Vec::new();
 

@@ -16,11 +16,11 @@ impl Identities {
         Self
     }
 
-    pub(super) fn load_with(&self, _: &Arc<dyn Prompter>) -> Result<(), &'static str> {
+    pub(super) fn load(&self, _: &Arc<dyn Prompter>) -> Result<(), &'static str> {
         Err(REASON)
     }
 
-    pub(super) fn unwrap_key_with(
+    pub(super) fn unwrap_key(
         &self,
         _: &str,
         _: &Arc<dyn Prompter>,
@@ -44,11 +44,7 @@ impl Recipients {
         match *self {}
     }
 
-    pub(super) fn wrap_with(
-        &self,
-        _: &Secret,
-        _: &Arc<dyn Prompter>,
-    ) -> Result<String, &'static str> {
+    pub(super) fn wrap(&self, _: &Secret, _: &Arc<dyn Prompter>) -> Result<String, &'static str> {
         match *self {}
     }
 }

@@ -43,7 +43,7 @@ use crate::opentofu::state_resolution::tree::Listing;
 use crate::paths::canonical;
 
 #[doc(hidden)]
-pub use failures::{failures, failures_with_sessions};
+pub use failures::failures;
 pub use finding::Finding;
 
 /// The first OpenTofu release with external key providers.

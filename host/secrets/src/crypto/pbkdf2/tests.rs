@@ -1,9 +1,29 @@
 use serde::Deserialize;
 use sha2::{Sha256, Sha512};
 
-use super::{Job, derive, derive_portable, work};
+use super::{derive_into, derive_portable, lanes, work};
 use crate::crypto::HashFunction;
 use crate::secret::Secret;
+use crate::threads;
+
+#[derive(Debug)]
+struct Job {
+    password: Secret,
+    salt: Vec<u8>,
+    iterations: u32,
+    key_length: u32,
+    hash: HashFunction,
+}
+
+/// Uses enough threads to fill every SIMD lane.
+fn derive(jobs: &[Job]) -> Vec<Secret> {
+    threads::map(jobs, threads::cores() * lanes(), |job| {
+        let mut key = vec![0; job.key_length as usize];
+        let password = job.password.expose();
+        derive_into(password, &job.salt, job.iterations, job.hash, &mut key);
+        Secret::new(key)
+    })
+}
 
 fn job(hash: HashFunction, iterations: u32, key_length: u32) -> Job {
     Job {

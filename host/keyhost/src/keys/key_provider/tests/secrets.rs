@@ -6,7 +6,6 @@ use keyhost_policy::kind::PluginKind;
 use keyhost_sandbox::recipe::{Operation, Recipe};
 use keyhost_secrets::crypto::HashFunction;
 use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
-use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
 use keyhost_secrets::secret::Secret;
 
 use crate::keys::key_provider::checks::disclosure::Disclosed;
@@ -136,7 +135,7 @@ fn an_input_that_cancels_out_of_a_decryption_key_is_unused() {
             Some("a"),
         ),
     ];
-    let keys = graph.add_recipe(&(&steps).into(), &[inputs[0].1, inputs[1].1]);
+    let keys = graph.add_recipe(&steps, &[inputs[0].1, inputs[1].1]);
     for (name, key, cancelled) in cases {
         let checked: Vec<_> = inputs
             .iter()

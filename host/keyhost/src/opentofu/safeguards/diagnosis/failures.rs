@@ -34,18 +34,11 @@ struct ModuleError {
 /// Why `tofu`'s requests failed, with one message for all modules that share a reason. That covers
 /// the [`Unreadable`](super::Finding::Unreadable) findings of
 /// [`after_command`](super::after_command).
+///
+/// Each comes with the configuration of the first module that had it. The caller needs that to
+/// complete the suggested commands, so that they select the same key.
 #[doc(hidden)]
-pub fn failures(agent: &Agent) -> Vec<Message> {
-    failures_with_sessions(agent)
-        .into_iter()
-        .map(|(failure, _)| failure)
-        .collect()
-}
-
-/// Like [`failures`], with the configuration of the first module that had each failure. The caller
-/// needs it to complete the suggested commands, so that they select the same key.
-#[doc(hidden)]
-pub fn failures_with_sessions(agent: &Agent) -> Vec<(Message, Option<Arc<Session>>)> {
+pub fn failures(agent: &Agent) -> Vec<(Message, Option<Arc<Session>>)> {
     // The agent releases the terminal when an interactive shell has taken the foreground. The user
     // of that shell saw each failure when it happened, and may have fixed it since.
     if !agent.options.defers_errors && terminal::is_released() {

@@ -148,16 +148,6 @@ fn selecting_variables<'a>(
 }
 
 impl KeyProviders<'_> {
-    /// Checks that these providers may encrypt a single state file of `module`. keyhost itself uses
-    /// [`Self::check_state_file`] instead.
-    ///
-    /// # Errors
-    /// If `tofu` would select another key there.
-    #[doc(hidden)]
-    pub fn check_inputs_in(&self, module: &Path) -> Result<()> {
-        self.check_rotation_in(module, None)
-    }
-
     /// Like [`Self::check_inputs_in`], with the file's old and new metadata if it has a `rotation`.
     #[doc(hidden)]
     pub fn check_rotation_in(&self, module: &Path, rotation: Option<Rotation<'_>>) -> Result<()> {

@@ -37,15 +37,9 @@ struct Obstacles {
 
 impl Retirement<'_> {
     /// Examines the states of one inventory entry, if they might use this team key. Returns a
-    /// warning if they cannot be checked but need not block the retirement.
-    pub fn examine(&mut self, inventory: &mut Inventory<'_>, entry: Entry) -> Option<String> {
-        self.examine_with_advice(inventory, entry, str::to_owned)
-    }
-
-    /// Like [`Retirement::examine`]. `complete` adapts each line of advice in the entry's error,
-    /// whose commands are meant for the module's directory.
-    #[doc(hidden)]
-    pub fn examine_with_advice(
+    /// warning if they cannot be checked but need not block the retirement. `complete` adapts each
+    /// line of advice in the entry's error, whose commands are meant for the module's directory.
+    pub fn examine(
         &mut self,
         inventory: &mut Inventory<'_>,
         entry: Entry,
