@@ -3,7 +3,6 @@
 use std::mem;
 use std::path::Path;
 
-use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::{file, shown_text, text};
 use zeroize::Zeroizing;
@@ -30,13 +29,11 @@ pub(crate) fn read(path: &Path) -> Result<Secret> {
 /// Reads a credential file, without a byte order mark or surrounding whitespace.
 pub(crate) fn read_credential(path: &Path) -> Result<Secret> {
     let file = read(path)?;
-    let text = decode(file.expose(), &shown_text::path(path))?;
+    let text = decode(file.expose(), &shown_text::path(path)).map_err(Error::Failed)?;
     Ok(text.trim_ascii().as_bytes().into())
 }
 
 /// Decodes a text file. `name` is its name in errors.
-pub(crate) fn decode(bytes: &[u8], name: &str) -> Result<Zeroizing<String>> {
-    text::decode(bytes).map_err(|error| {
-        Error::Configuration(message!("{name} cannot be read", cause = error).to_string())
-    })
+pub(crate) fn decode(bytes: &[u8], name: &str) -> std::result::Result<Zeroizing<String>, String> {
+    text::decode(bytes).map_err(|error| format!("{name} cannot be read: {error}"))
 }

@@ -10,8 +10,6 @@ use std::io::{self, ErrorKind};
 
 use zeroize::Zeroizing;
 
-use crate::message::message;
-
 /// Decodes a text file, without its byte order mark. No copy stays in memory unwiped.
 ///
 /// # Errors
@@ -25,10 +23,7 @@ pub fn decode(bytes: &[u8]) -> io::Result<Zeroizing<String>> {
     let _ = decoder.decode_to_string(bytes, &mut text, true);
 
     if text.contains('\0') {
-        let cause = message!(
-            "it has null bytes, so it is binary, or UTF-16 without a byte order mark",
-            help = "save it as UTF-8"
-        );
+        let cause = "it is binary, or UTF-16 without a byte order mark; save it as UTF-8";
         return Err(io::Error::new(ErrorKind::InvalidData, cause));
     }
     Ok(text)

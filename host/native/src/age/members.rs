@@ -60,7 +60,7 @@ impl Key {
     /// # Errors
     /// [`Error::Configuration`] if the file has no key, or has a key that [`Key::parse`] refuses.
     pub fn parse_file(bytes: &[u8], name: &str) -> Result<Vec<Self>> {
-        let text = files::decode(bytes, name)?;
+        let text = files::decode(bytes, name).map_err(Error::Configuration)?;
         let keys = text::lines(&text)
             .map(|(number, line)| {
                 Self::parse(line)

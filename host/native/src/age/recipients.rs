@@ -46,7 +46,9 @@ impl Recipients {
 
         if let Some(path) = file {
             let name = shown_text::path(path);
-            for (number, line) in text::lines(&files::decode(files::read(path)?.expose(), &name)?) {
+            let text =
+                files::decode(files::read(path)?.expose(), &name).map_err(Error::Configuration)?;
+            for (number, line) in text::lines(&text) {
                 list.add(line, &format!("{name}:{number}"))?;
             }
         }
