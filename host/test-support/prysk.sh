@@ -5,7 +5,7 @@
 for name in $(env | grep -oE '^(KEYHOST|TF|GIT|XDG|SSH|SOPS)_[A-Za-z0-9_]*'); do
     [ "$name" = KEYHOST_CACHE_DIR ] || unset "$name"
 done
-unset CLICOLOR_FORCE FORCE_COLOR
+unset CI CLICOLOR_FORCE FORCE_COLOR
 # Not /dev/null: `git config --global` replaces the file, which root could do to the device.
 settings=$(mktemp -d) || exit
 trap 'rm -rf "$settings"' EXIT

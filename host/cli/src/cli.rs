@@ -192,8 +192,8 @@ By default, everyone shares one passphrase. To let each person decrypt with
 their own SSH key, run `keyhost team init` instead.")]
 pub(crate) struct Init {
     /// Print the settings that make tofu ask keyhost for keys, and write no files: hcl is a
-    /// terraform block, env the value of TF_ENCRYPTION, guard the file keyhost_override.tofu
-    #[arg(long, value_name = "FORM", conflicts_with_all = ["command", "no_guard", "all_guards"])]
+    /// terraform block, env the value of TF_ENCRYPTION, guard the file keyhost_override.tf
+    #[arg(long, value_name = "FORM", conflicts_with_all = ["command", "no_guard"])]
     pub(crate) print: Option<InitPrint>,
     /// Encrypt to the SSH or age recipients in FILE instead of a passphrase
     #[arg(long, value_name = "FILE", conflicts_with_all = ["command", "print"])]
@@ -209,16 +209,16 @@ pub(crate) struct Init {
     pub(crate) command: Vec<String>,
 }
 
-/// Options that choose which modules get the guard file, `keyhost_override.tofu`.
+/// Options for the guard file, `keyhost_override.tf`.
 #[derive(Args)]
 pub(crate) struct Guards {
-    /// Do not write keyhost_override.tofu, which makes tofu fail without `keyhost exec`
+    /// Do not write keyhost_override.tf, which makes tofu fail without `keyhost exec`. The first
+    /// write outside CI still adds it
     #[arg(long)]
     pub(crate) no_guard: bool,
-    /// Also write keyhost_override.tofu in every root module and Terragrunt unit below this
-    /// directory
-    #[arg(long, conflicts_with = "no_guard")]
-    pub(crate) all_guards: bool,
+    /// Has no effect: every module gets a guard
+    #[arg(long = "all-guards", hide = true)]
+    _all_guards: bool,
 }
 
 /// A bundled key provider that takes a passphrase.

@@ -1,11 +1,10 @@
-//! How the program was called: by its own name, as a credentials helper, or as `tofu` or Terraform.
+//! How the program was called: by its own name, as a credentials helper, or as `tofu`.
 
 use std::ffi::OsString;
 use std::mem;
 use std::path::Path;
 
 use keyhost::tofu::program::is_named_tofu;
-use keyhost::tofu::terraform;
 
 use crate::error::UsageError;
 
@@ -24,8 +23,6 @@ pub(crate) enum Invocation {
     Helper(Result<Vec<OsString>, UsageError>),
     /// Through a link that is named like `tofu`.
     Shim(Vec<OsString>),
-    /// Through the link with which `keyhost exec` stands in for Terraform.
-    Terraform(Vec<OsString>),
 }
 
 impl Invocation {
@@ -43,7 +40,6 @@ impl Invocation {
                 Self::Helper(helper_arguments(arguments).map(normalize_options))
             }
             _ if is_named_tofu(name.as_ref()) => Self::Shim(arguments),
-            _ if name == terraform::NAME => Self::Terraform(arguments),
             _ => Self::Program(normalize_options(arguments)),
         }
     }
@@ -89,7 +85,6 @@ mod tests {
         let normalize = |line: &str| match Invocation::of(line.split(' ').map(Into::into)) {
             Invocation::Program(arguments)
             | Invocation::Shim(arguments)
-            | Invocation::Terraform(arguments)
             | Invocation::Helper(Ok(arguments)) => arguments.join(" ".as_ref()),
             Invocation::Helper(Err(error)) => panic!("{error}"),
         };

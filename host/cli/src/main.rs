@@ -52,7 +52,6 @@ fn main() -> ExitCode {
         invocation::Invocation::Program(arguments) => as_program(arguments),
         invocation::Invocation::Helper(arguments) => as_helper(arguments),
         invocation::Invocation::Shim(arguments) => shim::run(arguments),
-        invocation::Invocation::Terraform(arguments) => shim::run_terraform(&arguments),
     };
 
     match result {

@@ -1,5 +1,4 @@
-//! Shims: one for `tofu`, for tools that cannot put `keyhost exec` before a command, and one that
-//! `keyhost exec` puts before Terraform.
+//! The shim for `tofu`, for tools that cannot put `keyhost exec` before a command.
 
 use std::env;
 use std::ffi::OsString;
@@ -10,7 +9,7 @@ use std::process::Command;
 use anyhow::{Context, ensure};
 use keyhost::agent::SOCKET_VARIABLE;
 use keyhost::tofu::program::{self, is_named_tofu};
-use keyhost::tofu::{Invocation, Mode, terraform};
+use keyhost::tofu::{Invocation, Mode};
 use keyhost_config::inputs::TF_ENCRYPTION;
 use keyhost_secrets::message::message;
 
@@ -71,20 +70,6 @@ pub(crate) fn run(mut arguments: Vec<OsString>) -> anyhow::Result<()> {
         .env(DEPTH_VARIABLE, (depth + 1).to_string())
         .exec();
     let program = files::shown(arguments[0].as_ref());
-    Err(StartFailed { program, cause }.into())
-}
-
-/// Replaces this process with the real Terraform, unless that would write a guarded state.
-pub(crate) fn run_terraform(arguments: &[OsString]) -> anyhow::Result<()> {
-    let terraform = || {
-        let mut command = Command::new(terraform::NAME);
-        command.env("PATH", terraform::original_path());
-        command
-    };
-    terraform::refuse_in_wrapper(&Invocation::new(arguments), terraform())?;
-
-    let program = terraform::NAME.to_owned();
-    let cause = terraform().args(&arguments[1..]).exec();
     Err(StartFailed { program, cause }.into())
 }
 

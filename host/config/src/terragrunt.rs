@@ -72,6 +72,7 @@ pub fn encryption_method(directory: &Path) -> Option<&'static str> {
     remote_state
         .body
         .attribute("encryption")
+        .filter(|attribute| !attribute.value.expression.is_null())
         .map(|_| GENERATED_METHOD)
 }
 

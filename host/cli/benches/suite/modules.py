@@ -37,6 +37,8 @@ def repository(context: Context, server: Backend, setup: Setup, count: int) -> P
         states[-1].write_text(state)
     if setup.files:
         encrypt(root, setup, states)
+        # `status --check` fails for a module without a guard.
+        Command(root, ["keyhost", "init"], setup.environment).run()
     return root
 
 

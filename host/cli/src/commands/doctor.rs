@@ -28,6 +28,7 @@ use keyhost::readers::Readers;
 use keyhost::state::{Sealed, StateEncryption};
 use keyhost::team::{self, Selector, TeamKey};
 use keyhost::tofu::diagnosis::{self, Finding};
+use keyhost::tofu::guard::Coverage;
 use keyhost::tofu::leftovers;
 use keyhost::unit::is_git_unavailable;
 use keyhost_config::components::ComponentConfig;
@@ -207,11 +208,7 @@ fn check_config(global: &Global, report: &mut Report) {
     }
 
     check_team(&providers, report);
-    for advice in providers
-        .selection_advice()
-        .into_iter()
-        .chain(providers.strict_advice())
-    {
+    for advice in providers.selection_advice() {
         report.note("key", &advice);
     }
 
@@ -445,18 +442,15 @@ fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow
             .clone()
             .describe_in(&finding, &providers, Path::new(""));
         match finding {
-            Finding::MissingGuard(_) | Finding::UnguardedStack(_) => report.note("guard", &message),
             Finding::UnencryptedBackup(_) => report.note("backup", &message),
             _ => report.add("state", Err(message.into())),
         }
     }
 
-    // A guard is of use only if the states are meant to be encrypted.
-    let state = TargetName::State;
-    if config.has_target(&state) && !keyhost::tofu::is_unencrypted(config, &state) {
-        for note in guard::notes_below(global, &Path::new(".").join(directory)) {
-            report.note("guard", &note);
-        }
+    let is_named = global.named_config().is_some();
+    let coverage = Coverage::search(&Path::new(".").join(directory), &path, is_named);
+    for problem in guard::problems(global, coverage) {
+        report.add("guard", Err(problem.into()));
     }
     Ok(())
 }

@@ -19,7 +19,6 @@ mod supervisor;
 mod warnings;
 
 use std::collections::BTreeSet;
-use std::ffi::OsStr;
 use std::io;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{Child, Command, ExitStatus};
@@ -29,7 +28,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use keyhost::agent::Server;
-use keyhost::tofu::{Invocation, Mode, bypass, terraform};
+use keyhost::tofu::{Invocation, bypass, guard};
 use keyhost_config::inputs::TF_ENCRYPTION;
 use keyhost_config::program::not_started;
 use keyhost_secrets::message::message;
@@ -37,6 +36,7 @@ use keyhost_secrets::process::is_output_closed;
 use rustix::process::Pid;
 use serde_json::{Map, Value};
 
+use super::init::guard::add_after_write;
 use crate::cli::{Exec, Global};
 use crate::error::{CommandEnded, StartFailed, UsageError};
 use crate::{advice, background, files, stderr};
@@ -138,20 +138,11 @@ fn run_prepared(
         }
     };
 
-    // Two safeguards cover a program that ignores `TF_ENCRYPTION`, and so writes plaintext.
-    let mut intercepting_path = None;
-    let mut bypass_check = None;
-    if let Some(server) = &server
-        && setup.tf_encryption.is_some()
-    {
-        // A wrapper, such as Terragrunt or a script, may start Terraform. With this `PATH`, it
-        // starts keyhost instead, which can refuse the command.
-        if setup.invocation.mode == Mode::Wrapper {
-            intercepting_path = terraform::intercepting_path(server);
-        }
-        // This looks for unencrypted states once the command has ended.
-        bypass_check = bypass::Check::before(server, &command.command, &setup.migration);
-    }
+    // A program that ignores `TF_ENCRYPTION` writes plaintext. This looks for that afterwards.
+    let bypass_check = server
+        .as_ref()
+        .filter(|_| setup.tf_encryption.is_some())
+        .and_then(|server| bypass::Check::before(server, &command.command, &setup.migration));
 
     // The mark is an environment variable by which `wait_for_orphans` recognizes the command's
     // descendants. That wait is for the sake of the leases, so a command without them gets no mark.
@@ -161,13 +152,7 @@ fn run_prepared(
     // thread would leave the command running with nothing to wait for it.
     let status = start_waiter(events).and_then(|running| {
         let child = start(command, &values, |child| {
-            set_environment(
-                child,
-                setup,
-                intercepting_path.as_deref(),
-                server.as_ref(),
-                mark.as_ref(),
-            );
+            set_environment(child, setup, server.as_ref(), mark.as_ref());
         })?;
         // The command has missed the signals that came before it started, so forward those.
         probe.collect_missed();
@@ -188,14 +173,21 @@ fn run_prepared(
     if !is_nested {
         warnings::warn_after(command, setup, code);
     }
-    if code != 0 {
-        if let Some(check) = bypass_check {
+    let checked = match bypass_check {
+        Some(check) if code == 0 => check.after(&setup.agent),
+        Some(check) => {
             check.after_failure(&setup.agent);
+            Ok(())
         }
-        return Err(CommandEnded(code).into());
+        None => Ok(()),
+    };
+    if command.migrate_to.is_none() {
+        add_after_write(guard::missing_after_command(&setup.agent));
     }
-    if let Some(check) = bypass_check {
-        check.after(&setup.agent)?;
+
+    checked?;
+    if code != 0 {
+        return Err(CommandEnded(code).into());
     }
     if !all_closed {
         // Unclosed leases have already been reported.
@@ -280,13 +272,9 @@ fn start_waiter(events: Sender<Event>) -> anyhow::Result<Sender<Child>> {
 fn set_environment(
     child: &mut Command,
     setup: &Setup,
-    path: Option<&OsStr>,
     server: Option<&Server>,
     mark: Option<&Mark>,
 ) {
-    if let Some(path) = path {
-        child.env("PATH", path);
-    }
     if !setup.keeps_environment {
         setup.agent.remove_secrets(child);
     }

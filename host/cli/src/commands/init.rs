@@ -1,20 +1,20 @@
 //! `keyhost init`: sets up encryption for a directory, and prints the next steps.
 //!
-//! It writes a `keyhost.hcl`, a passphrase file if that needs one, and the [`guard`] file, which
-//! makes `tofu` fail when it runs without keyhost. `--print` only prints settings for `tofu`.
+//! It writes a `keyhost.hcl`, a passphrase file if that needs one, and the [`guard`] files, which
+//! make `tofu` fail when it runs without keyhost. `--print` only prints settings for `tofu`.
 //!
 //! A new key would not decrypt existing states, so `init` must not replace a key by accident. The
 //! first of these cases applies:
 //!
 //! 1. A parent's configuration has the key of this directory's states, and the user has not chosen
 //!    a key with `--kdf`, `--recipients` or a passphrase command. The directory shares that key.
-//! 2. The directory has its own configuration, which is kept.
-//! 3. A new configuration is written.
+//! 2. Only directories below this one have a key, and the user has not chosen one. None is added.
+//! 3. The directory has its own configuration, which is kept.
+//! 4. A new configuration is written.
 
 pub(super) mod gitignore;
 pub(super) mod guard;
 pub(super) mod passphrase;
-pub(super) mod strict;
 pub(super) mod unsearched;
 
 use std::fs;
@@ -36,7 +36,6 @@ use crate::cli::{Global, Init, InitPrint, Kdf, Search};
 use crate::error::UsageError;
 use crate::global::{lost_config, missing_configs, utf8};
 use crate::{files, stderr};
-use strict::InheritedStrict;
 use unsearched::{refuse_below_team_key, unsearched_parent};
 
 pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
@@ -72,6 +71,15 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         }
     }
 
+    if shared.is_none() && !chooses_key(command) && has_keys_only_below(global, &config) {
+        let mut report = String::from(
+            "kept the configurations below this directory; for a passphrase here too, pass `--kdf pbkdf2`\n",
+        );
+        report += &guard::install_all(global, None, &command.guards)?;
+        files::print(advice.complete(&report))?;
+        return guard::require_all(global, &command.guards);
+    }
+
     let mut report = if let Some(shared) = shared {
         // A new passphrase would lock out everyone who shares the inherited configuration.
         format!(
@@ -85,12 +93,21 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     };
 
     let used = shared.unwrap_or(&config);
-    report += &guard::install_chosen(global, &config, used, &command.guards)?;
+    report += &guard::install_all(global, Some(used), &command.guards)?;
     if command.recipients.is_some() {
         report += "\nTo check your access:\n  keyhost doctor\n";
     }
     report += &next_steps(global, &config, used)?;
-    files::print(advice.complete(&report))
+    files::print(advice.complete(&report))?;
+    guard::require_all(global, &command.guards)
+}
+
+/// `config` may be missing, or exist for another purpose, such as a credentials helper.
+fn has_keys_only_below(global: &Global, config: &Path) -> bool {
+    let state = TargetName::State;
+    let encrypts = |own: Config| own.has_target(&state) && !tofu::is_unencrypted(&own, &state);
+    let has_own_key = config.exists() && global.load_config_silently().is_none_or(encrypts);
+    global.named_config().is_none() && !has_own_key && unit::has_nested_config(Path::new("."))
 }
 
 /// Whether the user has asked for a particular kind of key, rather than the default passphrase.
@@ -202,14 +219,11 @@ fn create_config(
         refuse_below_team_key(parent)?;
     }
 
-    // The parent's `strict = true` would stop applying here, so the new file gets a copy.
     let parent = inherited.or(unsearched.as_deref());
-    let strict = InheritedStrict::of(parent, config);
-    let mut report = write_config(command, config, advice, strict)?;
+    let mut report = write_config(command, config, advice)?;
     if let Some(parent) = parent {
         report += &format!("it overrides {} in this directory\n", files::shown(parent));
     }
-    report += strict.report();
     Ok(report)
 }
 
@@ -240,13 +254,8 @@ fn check_new_config(global: &Global, config: &Path) -> anyhow::Result<()> {
 }
 
 /// Writes a configuration, and its passphrase if it needs a new one. Returns a report.
-fn write_config(
-    command: &Init,
-    config: &Path,
-    advice: &Advice,
-    strict: InheritedStrict,
-) -> anyhow::Result<String> {
-    let text = strict.add_to(config_text(command, config)?);
+fn write_config(command: &Init, config: &Path, advice: &Advice) -> anyhow::Result<String> {
+    let text = config_text(command, config)?;
     let needs_passphrase = command.recipients.is_none() && command.command.is_empty();
 
     let mut report = String::new();
@@ -273,7 +282,7 @@ fn is_repeated(command: &Init, config: &Path) -> bool {
     let (Ok(found), Ok(text)) = (files::read(config), config_text(command, config)) else {
         return false;
     };
-    *found == text.as_bytes() || *found == strict::append(&text).as_bytes()
+    *found == text.as_bytes()
 }
 
 /// Fills in a template from `init/`.
@@ -296,7 +305,10 @@ fn config_text(command: &Init, config: &Path) -> anyhow::Result<String> {
         Some(Kdf::Argon2id) => "argon2id",
     };
     let template = include_str!("init/keyhost.hcl");
-    Ok(template.replace("KDF", kdf).replace("SOURCE", &source))
+    Ok(template
+        .replace("KDF", kdf)
+        .replace("NAME", &passphrase::variable_name(config))
+        .replace("SOURCE", &source))
 }
 
 /// The path of a valid recipients file, for a configuration in `directory`.

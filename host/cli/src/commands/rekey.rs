@@ -3,10 +3,12 @@ use std::path::PathBuf;
 
 use anyhow::bail;
 use keyhost::tofu::diagnosis::Finding;
-use keyhost::tofu::{Migration, Module, OtherMethod, Rekeyed, guard};
+use keyhost::tofu::{Migration, Module, OtherMethod, Rekeyed};
+use keyhost_config::module::guard_files;
 use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text::sanitize;
 
+use super::init::guard::add_after_write;
 use crate::advice::{self, Advice};
 use crate::cli::{Global, Rekey};
 use crate::key_versions::KeyVersions;
@@ -64,6 +66,8 @@ struct Finished {
     location: String,
     /// The module's unencrypted backups.
     backups: Vec<PathBuf>,
+    /// The module's directory, if the write should add a guard there.
+    unguarded: Option<PathBuf>,
 }
 
 /// Rewrites one state.
@@ -88,11 +92,15 @@ fn rekey(command: &Rekey, module: &Module<'_>, workspace: &str) -> keyhost::Resu
         module.unencrypted_backups()
     };
 
+    let is_written = result.is_some() && !command.dry_run && !is_migrating_away;
+    let unguarded = is_written.then(|| module.missing_guard(workspace));
+
     let state = result.map(|rekeyed| (rekeyed, advice::current().for_state(module, workspace)));
     Ok(Finished {
         state,
         location: module.location(workspace),
         backups,
+        unguarded: unguarded.flatten(),
     })
 }
 
@@ -129,12 +137,14 @@ impl Report {
                 state,
                 location,
                 backups,
+                unguarded,
             }) => {
                 self.backups.extend(backups);
                 match state {
                     Some((rekeyed, advice)) => self.add_state(command, place, &rekeyed, &advice),
                     None => note_progress(place, &place.no_state(&location)),
                 }
+                add_after_write(unguarded);
             }
             Err(error) => {
                 note_progress(place, "failed");
@@ -170,7 +180,7 @@ impl Report {
 
         // The other workspaces may still need the guard file.
         if command.migrate_to.is_some() && !command.dry_run && command.workspace.is_none() {
-            self.guards.insert(place.directory.join(guard::FILE_NAME));
+            self.guards.extend(guard_files(place.directory));
         }
     }
 
@@ -185,7 +195,7 @@ impl Report {
         for path in &self.backups {
             warn(Finding::UnencryptedBackup(path.clone()));
         }
-        for path in self.guards.iter().filter(|path| path.exists()) {
+        for path in &self.guards {
             warn(Finding::LeftoverGuard(path.clone()));
         }
     }

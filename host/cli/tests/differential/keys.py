@@ -197,6 +197,8 @@ def start(stack, directory):
         "KEYHOST_CACHE_DIR": os.environ.get("KEYHOST_CACHE_DIR", str(directory / "cache")),
         "GIT_CONFIG_NOSYSTEM": "1",
         "CHECKPOINT_DISABLE": "1",
+        # Outside CI, a write adds a guard, which would stop the plain tofu that checks the result.
+        "CI": "true",
         "AWS_EC2_METADATA_DISABLED": "true",
         "TF_CLI_CONFIG_FILE": str(directory / "tofurc"),
         "TF_INPUT": "0",

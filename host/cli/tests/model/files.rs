@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use keyhost::tofu::guard;
+
 use crate::case::{
     ENVIRONMENTS, Form, Kind, Module, ROOT, Repository, Selector, WORKSPACES, ZONES,
 };
@@ -66,8 +68,8 @@ fn location_name(module: &Module, environment: usize) -> String {
     }
 }
 
-/// Renders all files of the repository except the guard files and committed blocks, which keyhost
-/// generates.
+/// Renders all files of the repository except the modules' guard files and committed blocks, which
+/// keyhost generates.
 pub(crate) fn render(model: &Model, backend: &Path, identities: &Identities) -> Files {
     let repository = &model.repository;
     let mut files = Files::from([(".gitignore".into(), IGNORED.to_owned())]);
@@ -219,6 +221,7 @@ fn add_module(files: &mut Files, repository: &Repository, module: &Module, backe
                 "terragrunt.hcl",
                 format!("{UNIT}{}", dependency.unwrap_or_default()),
             );
+            add(guard::FILE_NAME, guard::CONTENTS.to_owned());
         }
         Kind::Stack => {
             let units = (0..ENVIRONMENTS.len()).map(|environment| {
@@ -268,6 +271,10 @@ fn add_terragrunt(files: &mut Files, repository: &Repository, backend: &Path, ke
     files.insert("root.hcl".into(), root);
     if repository.has(Kind::Stack) {
         files.insert(Path::new(CATALOG).join("terragrunt.hcl"), UNIT.to_owned());
+        files.insert(
+            Path::new(CATALOG).join(guard::FILE_NAME),
+            guard::CONTENTS.to_owned(),
+        );
     }
     if repository.decoy {
         // The operator is a recipient of the decoy configuration too, so if keyhost wrongly chose

@@ -91,7 +91,7 @@ impl World {
                     repository,
                     index,
                     "guard",
-                    "keyhost_override.tofu",
+                    "keyhost_override.tf",
                 ))?;
             }
             if module.has_block() {

@@ -12,8 +12,11 @@ commit() { git add -A && git commit -qm Change; }
 # plain_state: prints the smallest state that tofu accepts.
 plain_state() { echo '{"version":4,"terraform_version":"1.10.0","serial":1,"lineage":"l","outputs":{},"resources":[]}'; }
 
-# stored DIRECTORY [OPTION...]: writes a module and its encrypted local state, without running tofu.
-stored() { new_module "$1" && (cd "$1" && plain_state | keyhost "${@:2}" state encrypt - >terraform.tfstate); }
+# stored DIRECTORY [OPTION...]: writes a guarded module and its encrypted local state, without
+# running tofu.
+stored() {
+    new_module "$1" && add_guard "$1" && (cd "$1" && plain_state | keyhost "${@:2}" state encrypt - >terraform.tfstate)
+}
 
 # says TEXT COMMAND...: keeps the command and its output, which it prints only if that lacks TEXT.
 says() {
@@ -89,7 +92,7 @@ two_locations() {
     for name in dev prod; do
         echo "env = \"$name\"" >app/env/$name.tfvars
         echo "path = \"$name.tfstate\"" >app/env/$name.tfbackend
-        TF_VAR_env=$name quietly keyhost team init "$@" --all-guards
+        TF_VAR_env=$name quietly keyhost team init "$@"
         quietly keyhost exec -- tofu -chdir=app init -reconfigure -backend-config=env/$name.tfbackend
         quietly keyhost exec -- tofu -chdir=app apply -var-file=env/$name.tfvars
     done

@@ -77,10 +77,14 @@ quietly() {
 }
 
 # brief COMMAND...: for tofu's `plan`, `apply` and `destroy`. Prints stderr, then only the summary
-# lines from stdout.
+# lines from stdout. Leaves out the note about the guard that a module's first write adds.
 brief() {
     local output status=0
-    output=$("$@") || status=$?
+    output=$(
+        exec 3>&1
+        "$@" 2>&1 >&3 3>&- | sed '/^note: wrote .*keyhost_override.tf: /d' >&2
+        exit "${PIPESTATUS[0]}"
+    ) || status=$?
     grep -oE '^(Apply|Destroy) complete!' <<<"$output" ||
         grep -oE '^(No changes\.|Plan: .*)' <<<"$output" || true
     return $status

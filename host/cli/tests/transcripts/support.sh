@@ -47,6 +47,12 @@ output "secret" {
 END
 }
 
+# add_guard DIRECTORY...: writes the guard of each module, and nothing else.
+add_guard() {
+    local module
+    for module; do keyhost init --print guard >"$module/keyhost_override.tf"; done
+}
+
 # cheapen [FILE]: selects the cheapest accepted settings in each `pbkdf2` block, which must have
 # the defaults. It edits the file, or else filters its input.
 cheapen() {

@@ -10,9 +10,9 @@ use crate::source::ConfigError;
 
 pub use crate::parse::layout::is_module_file;
 
-/// The override file that `keyhost init` writes to make `tofu` fail outside `keyhost exec`.
-/// It is not part of the module's encryption settings.
-pub const GUARD_FILE: &str = "keyhost_override.tofu";
+/// The names of the *guard*, the override file that makes `tofu` fail outside `keyhost exec`. It is
+/// not part of the module's encryption settings. Releases up to 0.11 wrote the second name.
+pub const GUARD_FILES: [&str; 2] = ["keyhost_override.tf", "keyhost_override.tofu"];
 
 /// The names of the keyhost configuration file, in HCL and in JSON.
 pub(super) const OWN_FILES: [&str; 2] = ["keyhost.hcl", "keyhost.json"];
@@ -99,7 +99,7 @@ impl ModuleFiles {
                 .any(|ending| name.ends_with(ending))
             {
                 files.variables.push(path);
-            } else if is_hidden_or_backup(name) || name == GUARD_FILE {
+            } else if is_hidden_or_backup(name) || GUARD_FILES.contains(&name.as_str()) {
                 continue;
             } else if OWN_FILES.contains(&name.as_str()) {
                 files.own = Some(path);
@@ -158,6 +158,15 @@ pub fn own_file(path: &Path) -> Result<PathBuf, ConfigError> {
             OWN_FILES.join(" or ")
         ))
     })
+}
+
+/// The guard files that exist in a directory, whether or not they stop anything.
+pub fn guard_files(directory: &Path) -> Vec<PathBuf> {
+    GUARD_FILES
+        .iter()
+        .map(|name| directory.join(name))
+        .filter(|path| path.symlink_metadata().is_ok())
+        .collect()
 }
 
 /// Whether a name is that of a hidden file or an editor's backup. As in OpenTofu, such module files

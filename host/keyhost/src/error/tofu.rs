@@ -44,9 +44,6 @@ pub enum TofuError {
     NotInitialized,
     /// The program ignores `TF_ENCRYPTION`.
     NoKeyRequested(String),
-    /// The command would run Terraform in a module whose guard file requires encryption. Holds that
-    /// file's path.
-    Terraform(String),
     /// A program wrote the states of these modules under `keyhost exec` without requesting a key.
     LeftUnencrypted(String),
     /// Terragrunt failed, and predates the commands that keyhost uses.
@@ -96,10 +93,6 @@ impl Explain for TofuError {
             Self::NoKeyRequested(program) => message!(
                 "{program} requested no key",
                 help = "use OpenTofu 1.10 or later; Terraform cannot encrypt states"
-            ),
-            Self::Terraform(guard) => message!(
-                "Terraform cannot encrypt states, and {guard} requires that",
-                help = "run tofu instead"
             ),
             Self::LeftUnencrypted(modules) => message!(
                 "the command left an unencrypted state in {modules}",

@@ -17,7 +17,7 @@ pub(super) mod root_modules;
 pub(super) mod users;
 
 mod backend_files;
-mod discovery;
+pub(super) mod discovery;
 mod evidence;
 mod locate;
 mod scan;

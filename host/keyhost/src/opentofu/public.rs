@@ -42,7 +42,7 @@ pub mod tofu {
     #[doc(hidden)]
     pub use crate::opentofu::runner::scratch::clean_up_before;
     #[doc(hidden)]
-    pub use crate::opentofu::safeguards::{bypass, leftovers, terraform};
+    pub use crate::opentofu::safeguards::{bypass, leftovers};
     pub use crate::opentofu::safeguards::{diagnosis, guard};
     #[doc(hidden)]
     pub use crate::opentofu::state_resolution::program;

@@ -6,7 +6,5 @@ pub mod diagnosis;
 pub mod guard;
 #[doc(hidden)]
 pub mod leftovers;
-#[doc(hidden)]
-pub mod terraform;
 
 mod remote;

@@ -20,10 +20,8 @@ pub(super) mod own_block;
 mod added_fields;
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use keyhost_config::inputs::Inputs;
-use keyhost_config::outline::Outline;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_policy::kind::PluginKind;
@@ -35,7 +33,7 @@ use super::agent::Session;
 use super::encryption::Access;
 use super::runner::module::Module;
 use super::runner::process::Observed;
-use super::safeguards::guard;
+use super::safeguards::guard::Unguarded;
 use super::server::decrypt::RESTORE_STATE_BLOCK;
 use super::server::key_check::own_command::review_inputs;
 use super::server::key_check::proof::Proof;
@@ -116,10 +114,10 @@ pub struct Status {
     #[doc(hidden)]
     #[serde(skip)]
     pub outdated_generation: Option<String>,
-    /// Whether `strict` is set, but nothing stops `tofu` from running here without keyhost.
+    /// Why `tofu` or Terraform could write this state unencrypted without keyhost.
     #[doc(hidden)]
     #[serde(skip)]
-    pub lacks_guard: bool,
+    pub unguarded: Option<Unguarded>,
 }
 
 /// The team key of a state. Its age and SSH members are among the state's recipients.
@@ -172,12 +170,9 @@ impl Module<'_> {
 
         self.review_rekey(workspace, &unit, providers, &mut status)?;
 
-        let decision = providers.decide(&TargetName::State)?;
-        status.lacks_guard = providers.config.is_strict()
-            && !decision.writer().is_plaintext()
-            && !self.is_neighbour()
-            && !is_guarded(&unit.site.working);
+        status.unguarded = Unguarded::of_unit(self.runner.agent(), &unit);
 
+        let decision = providers.decide(&TargetName::State)?;
         if let Some(team) = &decision.team {
             self.review_team(providers, team, &mut status)?;
         }
@@ -390,13 +385,6 @@ impl Module<'_> {
         }
         Ok((Status::before_comparison(&read, location), read))
     }
-}
-
-/// Whether a guard file or the module's own `encryption` block keeps plain `tofu` from writing
-/// plaintext. `working` is where `tofu` runs, so a guard that Terragrunt puts there counts.
-fn is_guarded(working: &Path) -> bool {
-    guard::is_active(working)
-        || guard::own_method(&Outline::read(working, &Inputs::default())).is_some()
 }
 
 fn other_generation(team: &Team, readers: &Readers) -> String {

@@ -49,7 +49,7 @@ const INDENTING: [&str; 17] = [
     "host/cli/src/commands/team/setup.rs",
     "host/config/src/edit/encryption_editor.rs",
     "host/fuzz/src/lib.rs",
-    "host/keyhost/src/opentofu/safeguards/diagnosis/finding.rs",
+    "host/keyhost/src/opentofu/safeguards/guard/unguarded.rs",
     "host/keyhost/src/opentofu/team_commands/setup.rs",
     "host/test-support/src/paths.rs",
 ];

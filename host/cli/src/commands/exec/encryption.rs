@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 use keyhost::agent::{Agent, Session};
 use keyhost::team::Selector;
-use keyhost::tofu::{self, Access, Invocation, Migration, Mode, OtherMethod, guard};
+use keyhost::tofu::{self, Access, Invocation, Migration, Mode, OtherMethod};
 use keyhost::unit;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
@@ -103,10 +103,6 @@ impl Setup {
                 ..inputs.clone()
             })?;
         }
-
-        // Terraform ignores the guard file, which stops a `tofu` without keyhost. So refuse here if
-        // Terraform would write the state of a module that has one.
-        guard::refuse_terraform(&invocation, &command.command[0])?;
 
         // If variables or the workspace choose the team key file, suggested `keyhost team` commands
         // must select the same one.

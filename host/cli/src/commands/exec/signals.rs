@@ -209,7 +209,6 @@ pub(crate) fn run_signal_probe(socket: Option<PathBuf>) -> anyhow::Result<()> {
         && let Some(directory) = socket.parent()
     {
         let _ = fs::remove_file(socket);
-        let _ = fs::remove_file(directory.join(keyhost::tofu::terraform::NAME));
         let _ = fs::remove_dir(directory);
     }
     Ok(())

@@ -14,7 +14,7 @@ use crate::files::{self, Access};
 pub(super) const PASSPHRASE: &str = "keyhost.passphrase";
 
 /// The usual `.gitignore` for OpenTofu excludes override files, such as the guard.
-pub(super) const GUARD: &str = "!keyhost_override.tofu";
+pub(super) const GUARD: &str = "!keyhost_override.tf";
 
 /// The maximum size of a `.gitignore` that keyhost appends to, in bytes.
 const MAXIMUM_SIZE: usize = 1 << 20;

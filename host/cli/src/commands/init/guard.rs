@@ -1,37 +1,28 @@
-//! Installs guards, and reports the modules that lack one.
+//! Installs the [guards](guard), and describes the modules that lack one.
 //!
-//! A `tofu` that runs without keyhost would write an unencrypted state. The *guard* is an override
-//! file, `keyhost_override.tofu`, that makes it fail instead. There are three kinds of module:
-//!
-//! - A *root module* has a backend or a local state, or is a Terragrunt unit. It needs a guard.
-//! - An *unused module* has neither, and no `source` names it. It may be a root module without a
-//!   state yet, or a child module that is used elsewhere, so the user must decide.
-//! - A module whose own `encryption` block encrypts its state needs no guard. It gets the steps for
-//!   moving to keyhost.
+//! `init` guards every module that it covers, or fails. A module whose own `encryption` block
+//! encrypts its state needs no guard, and gets the steps for moving to keyhost.
 //!
 //! Functions that return a `String` return lines of the report, or none if there is nothing to say.
 
 use std::collections::BTreeSet;
+use std::fs;
 use std::path::{Path, PathBuf};
 
-use keyhost::tofu::diagnosis::Finding;
-use keyhost::tofu::{find_root_modules, guard};
+use anyhow::Context;
+use keyhost::tofu::guard::{self, Coverage, Unguarded};
 use keyhost::unit::is_git_unavailable;
 use keyhost_config::inputs::Inputs;
+use keyhost_config::module::guard_files;
 use keyhost_config::outline::{Outline, OwnMethod};
 use keyhost_config::paths::canonical;
 use keyhost_config::target::TargetName;
 use keyhost_config::terragrunt::encryption_method;
 use keyhost_secrets::message::{Message, message};
 
-use super::gitignore;
+use super::{gitignore, own_config};
 use crate::cli::{Global, Guards};
-use crate::files;
-
-/// How to write missing guards if `--config` or `KEYHOST_CONFIG` names the configuration. The modules
-/// need not be below that file, and an `init` that is not given it would start another key.
-pub(crate) const PRINT_IN_EACH_DIRECTORY: &str =
-    "run `keyhost init --print guard > keyhost_override.tofu` in each directory";
+use crate::{error, files, stderr};
 
 /// The method with which the module's own files already encrypt its state.
 pub(super) fn own_method(module: &Path) -> Option<String> {
@@ -39,153 +30,150 @@ pub(super) fn own_method(module: &Path) -> Option<String> {
     guard::own_method(&outline).map(str::to_owned)
 }
 
-/// Writes the guards that the options ask for, starting in the directory of `own_config`. That file
-/// need not exist: `used_config` is the one that applies there, which may be a parent's.
-pub(crate) fn install_chosen(
-    global: &Global,
-    own_config: &Path,
-    used_config: &Path,
-    guards: &Guards,
-) -> anyhow::Result<String> {
-    let directory = files::parent(own_config);
-    let is_wanted_here = own_method(directory).is_none() && !guards.no_guard;
-    let own_guard = is_wanted_here.then(|| own_config.with_file_name(guard::FILE_NAME));
-
-    // The parser refuses `--all-guards` together with `--no-guard`.
-    if guards.all_guards {
-        return install_all(directory, own_guard.as_deref(), used_config);
-    }
-    let Some(own_guard) = own_guard else {
-        return Ok(String::new());
-    };
-
-    // Guard only this directory. The root modules below it are merely reported.
-    let mut report = install(&own_guard)?;
-    let roots = find_root_modules(directory).unwrap_or_default();
-    report += &stop_ignoring(used_config, directory, &roots);
-    report += &report_ineffective(&[&roots[..], &[directory.to_owned()]].concat());
-    report += &report_missing(global, &roots);
-    report += &report_encrypted(directory, &roots);
-    report += &report_other_settings(directory, &roots);
-    Ok(report)
+/// What `keyhost init` covers, with the options and the working directory of this command.
+fn coverage(global: &Global) -> Coverage {
+    let config = own_config(global);
+    let is_named = global.named_config().is_some();
+    Coverage::search(files::parent(&config), &config, is_named)
 }
 
-/// `--all-guards`: guards each root module, and reports what it cannot guard. `own_guard` is the
-/// path of the guard for `directory` itself, unless that needs none.
-fn install_all(
-    directory: &Path,
-    own_guard: Option<&Path>,
-    used_config: &Path,
+/// Writes the guards of everything that `init` covers. `used_config` has the key for the directory
+/// of `init`'s own configuration, unless only the directories below it have one.
+pub(crate) fn install_all(
+    global: &Global,
+    used_config: Option<&Path>,
+    guards: &Guards,
 ) -> anyhow::Result<String> {
-    let roots = find_root_modules(directory)?;
-    let unused = guard::find_unused_modules(directory);
-    let modules = [&roots[..], &unused].concat();
+    if guards.no_guard {
+        return Ok(String::new());
+    }
 
-    // A directory that only holds other modules gets no guard. One without any module yet does, as
-    // it would without the option.
+    let own = own_config(global);
+    let directory = files::parent(&own);
+    let mut coverage = coverage(global);
+    // The user has chosen this directory, so it gets a guard even if it is another module's source,
+    // or has no module yet. One that only holds other modules gets none.
+    let is_chosen = Outline::read(directory, &Inputs::default()).is_module
+        || coverage.modules.is_empty() && coverage.stacks.is_empty();
+    if is_chosen && let Some(config) = used_config {
+        coverage
+            .modules
+            .insert(directory.to_owned(), config.to_owned());
+    }
+
+    // Earlier releases also wrote a guard beside each configuration, even if no module was there.
+    for config in BTreeSet::from_iter(coverage.modules.values().cloned()) {
+        let beside = Path::new(".").join(files::parent(&config));
+        if canonical(&beside).starts_with(canonical(directory)) && !guard_files(&beside).is_empty()
+        {
+            coverage.modules.insert(beside, config);
+        }
+    }
+
+    let modules = Vec::from_iter(coverage.modules.keys().cloned());
     let mut report = String::new();
-    if let Some(own_guard) = own_guard
-        && (modules.is_empty() || Outline::read(directory, &Inputs::default()).is_module)
-    {
-        report += &install(own_guard)?;
+    for module in &modules {
+        if guard::can_install(module) && own_method(module).is_none() {
+            report += &install(module)?;
+        }
     }
-    for module in unguarded(&roots) {
-        report += &install(&module.join(guard::FILE_NAME))?;
-    }
-    report += &stop_ignoring(used_config, directory, &modules);
-
-    report += &report_ineffective(&modules);
-    report += &report_unused(&unused);
-    // The units of a Terragrunt stack are generated, so they got no guard above.
-    for stack in guard::unguarded_stacks(directory) {
-        let stack = stack.strip_prefix(".").unwrap_or(&stack).to_owned();
-        report += &Finding::UnguardedStack(stack)
-            .message(false, files::in_shell)
-            .to_string();
-        report += "\n";
-    }
+    report += &stop_ignoring(&coverage);
     report += &report_encrypted(directory, &modules);
     report += &report_other_settings(directory, &modules);
     Ok(report)
 }
 
-/// Writes a guard file, unless `path` is taken.
-fn install(path: &Path) -> anyhow::Result<String> {
-    if path.symlink_metadata().is_ok() {
-        return Ok(String::new());
+/// Writes a module's guard, in place of any that it has.
+fn install(module: &Path) -> anyhow::Result<String> {
+    let module = module.strip_prefix(".").unwrap_or(module);
+    let path = module.join(guard::FILE_NAME);
+    let name = files::shown(&path);
+    let mut report =
+        format!("wrote {name}: commit it, so that tofu fails without `keyhost exec`\n");
+
+    let (same, earlier): (Vec<_>, Vec<_>) = guard_files(module)
+        .into_iter()
+        .partition(|file| *file == path);
+    let remove = |file: &PathBuf| {
+        fs::remove_file(file).with_context(|| format!("{} cannot be removed", files::shown(file)))
+    };
+
+    same.iter().try_for_each(remove)?;
+    files::create(&path, guard::CONTENTS.as_bytes(), 0o644)?;
+    // This comes last, so that an interruption leaves the module guarded.
+    for file in &earlier {
+        remove(file)?;
+        report += &format!("removed {}, which it replaces\n", files::shown(file));
     }
-
-    files::create(path, guard::CONTENTS.as_bytes(), 0o644)?;
-    Ok(format!(
-        "wrote {}: commit it, so that tofu fails without `keyhost exec`\n",
-        files::shown(path)
-    ))
+    Ok(report)
 }
 
-/// The modules in which `tofu` can still write an unencrypted state. Units under
-/// `.terragrunt-stack` are left out, because they are generated copies.
-fn unguarded(modules: &[PathBuf]) -> impl Iterator<Item = &Path> {
-    modules
-        .iter()
-        .filter(|module| {
-            !guard::is_active(module)
-                && own_method(module).is_none()
-                && module.iter().all(|part| part != ".terragrunt-stack")
-        })
-        .map(|module| module.strip_prefix(".").unwrap_or(module))
-}
-
-fn has_guard_file(module: &Path) -> bool {
-    module.join(guard::FILE_NAME).symlink_metadata().is_ok()
-}
-
-/// Names the guard files that stop nothing. `init` does not overwrite them, because they may hold
-/// the user's own settings.
-fn report_ineffective(modules: &[PathBuf]) -> String {
-    let paths: BTreeSet<_> = unguarded(modules)
-        .filter(|module| has_guard_file(module))
-        .map(|module| module.join(guard::FILE_NAME))
-        .collect();
-
-    let mut report = String::new();
-    for path in paths {
-        report += &format!(
-            "{} does not stop tofu; to replace it, run `keyhost init --print guard > {}`\n",
-            files::shown(&path),
-            files::in_shell(&path)
-        );
-    }
-    report
-}
-
-fn report_missing(global: &Global, modules: &[PathBuf]) -> String {
-    let lines: String = unguarded(modules)
-        .filter(|module| !has_guard_file(module))
-        .map(|module| format!("{} has no guard yet\n", files::shown(module)))
-        .collect();
-    if lines.is_empty() {
-        lines
-    } else if global.named_config().is_some() {
-        format!("{lines}{PRINT_IN_EACH_DIRECTORY}\n")
-    } else {
-        lines + "run `keyhost init --all-guards` to write them\n"
+/// Guards the modules whose states a command has written. That has happened, so a failure here must
+/// not make the command look failed. `status --check` still fails for such a module.
+pub(crate) fn add_after_write(modules: impl IntoIterator<Item = PathBuf>) {
+    // Several workspaces may share a module.
+    for module in modules.into_iter().filter(|path| guard::can_install(path)) {
+        match install(&module) {
+            Ok(report) => stderr::note(&format!("note: {}", report.trim_end())),
+            Err(error) => stderr::warning(&error::explain(&error)),
+        }
+        if let Some(problem) = ignored_problem(&[module]) {
+            stderr::warning(&problem);
+        }
     }
 }
 
-/// Names the unused modules. `init` does not guard them, because a guard would make `team retire`
-/// expect a state in what may be a child module.
-fn report_unused(modules: &[PathBuf]) -> String {
-    let lines: String = unguarded(modules)
-        .map(|module| format!("{} has no guard, backend or state\n", files::shown(module)))
-        .collect();
-    if lines.is_empty() {
-        lines
-    } else {
-        format!(
-            "{lines}in each that is a root module, run `keyhost init --print guard > {}`\n",
-            guard::FILE_NAME
-        )
+/// Fails if [`install_all`] has left something that could be written unencrypted.
+pub(crate) fn require_all(global: &Global, guards: &Guards) -> anyhow::Result<()> {
+    if guards.no_guard {
+        return Ok(());
     }
+    fail_with(problems(global, coverage(global)))
+}
+
+pub(crate) fn problems(global: &Global, coverage: Coverage) -> Vec<Message> {
+    let unguarded = coverage.unguarded();
+    let modules = Vec::from_iter(coverage.modules.into_keys());
+    [describe(global, &unguarded, &modules), coverage.failures].concat()
+}
+
+/// One message for each way forward. `modules` are checked for guards that Git ignores.
+pub(crate) fn describe(global: &Global, found: &[Unguarded], modules: &[PathBuf]) -> Vec<Message> {
+    let mut found = BTreeSet::from_iter(found);
+    let mut messages = Vec::new();
+
+    // `status` also finds modules that a `keyhost init` here would not, such as those above the
+    // working directory. Each of them gets a message of its own.
+    let mut names = Vec::new();
+    if !found.is_empty() {
+        for module in coverage(global).modules.keys() {
+            if found.remove(&Unguarded::Module(canonical(module))) {
+                names.push(match module.strip_prefix(".").unwrap_or(module) {
+                    here if here.as_os_str().is_empty() => "the working directory".to_owned(),
+                    there => files::shown(there),
+                });
+            }
+        }
+    }
+    if !names.is_empty() {
+        messages.push(message!(
+            "no guard stops tofu and Terraform from writing an unencrypted state in {}",
+            names.join(", "),
+            help = "run `keyhost init`, and commit the guards"
+        ));
+    }
+
+    messages.extend(found.into_iter().map(Unguarded::message));
+    messages.extend(ignored_problem(modules));
+    messages
+}
+
+pub(crate) fn fail_with(problems: Vec<Message>) -> anyhow::Result<()> {
+    let errors: Vec<_> = problems.into_iter().map(anyhow::Error::from).collect();
+    for error in &errors {
+        stderr::error(error);
+    }
+    error::fail_if_any(&errors)
 }
 
 /// The steps for the modules below `directory` that encrypt their states without keyhost. Those for
@@ -213,7 +201,7 @@ fn report_encrypted(directory: &Path, modules: &[PathBuf]) -> String {
         "
 A module with its own `encryption` block gets no guard. To move its states to keyhost, run once:
 {commands}Then delete each block, and write the guards:
-  keyhost init --all-guards
+  keyhost init
 "
     )
 }
@@ -260,52 +248,37 @@ fn report_other_settings(directory: &Path, modules: &[PathBuf]) -> String {
     format!(
         "{readers}
 Terragrunt encrypts some states itself. To move them to keyhost, run once:
-{commands}Then delete `encryption` from each `remote_state` block.
+{commands}Where `encryption` evaluates to null, migrate from `unencrypted` instead.
+Then delete `encryption` from each `remote_state` block.
 "
     )
 }
 
-/// `doctor`'s notes about missing guards below `directory`, and about guards that Git ignores.
-pub(crate) fn notes_below(global: &Global, directory: &Path) -> Vec<Message> {
-    let mut roots = find_root_modules(directory).unwrap_or_default();
-    roots.retain(|module| module != directory);
+/// Lets Git add the guards that a pattern ignores. The exception goes into the `.gitignore` beside
+/// each module's configuration.
+fn stop_ignoring(coverage: &Coverage) -> String {
+    let mut report = String::new();
+    for config in BTreeSet::from_iter(coverage.modules.values()) {
+        let modules: Vec<_> = coverage
+            .modules
+            .iter()
+            .filter(|(_, other)| *other == config)
+            .map(|(module, _)| module.clone())
+            .collect();
 
-    let mut unused = guard::find_unused_modules(directory);
-    unused.retain(|module| module != directory);
-
-    let mut notes = Vec::new();
-    let missing =
-        report_ineffective(&roots) + &report_missing(global, &roots) + &report_unused(&unused);
-    if !missing.is_empty() {
-        notes.push(Message::new(missing.trim_end()));
+        // A tracked guard counts too, because Git would ignore it in a copy of its module.
+        let includes_tracked = true;
+        // If Git cannot say whether the exception is needed, it does no harm.
+        if !guard::ignored(&modules, includes_tracked).is_empty() || is_git_unavailable(config) {
+            // If the `.gitignore` cannot be changed, `require_all` says how to add the guards.
+            report += &gitignore::append(config, gitignore::GUARD).unwrap_or_default();
+        }
     }
-
-    let modules = [roots, unused, vec![directory.to_owned()]].concat();
-    notes.extend(ignored_note(&modules));
-    notes
-}
-
-/// Lets Git add the guards of `directory` and the `modules`, if a pattern ignores them. The
-/// exception goes into the `.gitignore` beside `config`.
-fn stop_ignoring(config: &Path, directory: &Path, modules: &[PathBuf]) -> String {
-    let modules = [modules, &[directory.to_owned()]].concat();
-    // A tracked guard counts too, because Git would ignore it in a copy of its module.
-    let includes_tracked = true;
-    // If Git cannot say whether the exception is needed, it does no harm.
-    if guard::ignored(&modules, includes_tracked).is_empty() && !is_git_unavailable(config) {
-        return String::new();
-    }
-
-    // The advice below also covers a `.gitignore` that cannot be changed.
-    let report = gitignore::append(config, gitignore::GUARD).unwrap_or_default();
-    match ignored_note(&modules) {
-        Some(note) => format!("{report}{note}\n"),
-        None => report,
-    }
+    report
 }
 
 /// Names the guards of these modules that `git add` would leave out.
-pub(crate) fn ignored_note(modules: &[PathBuf]) -> Option<Message> {
+fn ignored_problem(modules: &[PathBuf]) -> Option<Message> {
     let includes_tracked = false;
     let paths: Vec<_> = guard::ignored(modules, includes_tracked)
         .iter()

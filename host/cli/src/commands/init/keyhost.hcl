@@ -1,11 +1,11 @@
 # State encryption in and below this directory. The passphrase is read when a key is needed.
-variable "passphrase" {
+variable "NAME" {
   SOURCE
 }
 
 encryption {
   key_provider "KDF" "main" {
-    passphrase = var.passphrase
+    passphrase = var.NAME
   }
   method "aes_gcm" "main" {
     keys = key_provider.KDF.main

@@ -1,11 +1,15 @@
 //! The generated passphrase: a file beside the configuration, which must stay out of Git.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, bail, ensure};
-use keyhost::unit::is_listed_by_git;
+use keyhost::defaults;
+use keyhost::unit::{is_listed_by_git, nested_configs};
+use keyhost_config::paths::canonical;
 use keyhost_secrets::crypto::random;
+use keyhost_secrets::file;
 use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use zeroize::Zeroizing;
@@ -19,6 +23,47 @@ pub(in crate::commands) const FILE: &str = gitignore::PASSPHRASE;
 
 /// The length of a new passphrase before it is encoded, in bytes.
 const LENGTH: usize = 32;
+
+/// The most that is read of another configuration, in bytes.
+const MAXIMUM_CONFIG_SIZE: usize = 16 << 20;
+
+/// The name of the variable for the passphrase of a new configuration: `passphrase`, or else one
+/// such as `passphrase_prod`, after its directory.
+///
+/// `KEYHOST_VAR_passphrase` sets that variable in every configuration that has it. In a clone without
+/// passphrase files, one environment's value would encrypt another's first state. So no other
+/// `keyhost.hcl` in the repository may have the name.
+pub(super) fn variable_name(config: &Path) -> String {
+    let directory = canonical(files::parent(config));
+    let own = directory.join(config.file_name().unwrap_or_default());
+    let top = directory.ancestors().find(|top| top.join(".git").exists());
+    let others: Vec<_> = top
+        .into_iter()
+        .flat_map(|top| [nested_configs(top), vec![top.join(defaults::CONFIG)]].concat())
+        .filter(|other| *other != own)
+        .flat_map(|other| file::read(&other, MAXIMUM_CONFIG_SIZE))
+        .collect();
+
+    let is_in_name = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'_';
+    let mut taken = BTreeSet::new();
+    for text in &others {
+        let words: Vec<_> = text
+            .split(|byte| !is_in_name(byte))
+            .filter(|word| !word.is_empty())
+            .collect();
+        let blocks = words.windows(2).filter(|pair| pair[0] == b"variable");
+        taken.extend(blocks.map(|pair| pair[1]));
+    }
+
+    // The name has to work in a shell, after `KEYHOST_VAR_`.
+    let suffix = directory.file_name().unwrap_or_default().to_string_lossy();
+    let suffix = suffix.replace(|letter: char| !letter.is_ascii_alphanumeric(), "_");
+    ["passphrase".to_owned(), format!("passphrase_{suffix}")]
+        .into_iter()
+        .chain((2..=u32::MAX).map(|number| format!("passphrase_{suffix}_{number}")))
+        .find(|name| !taken.contains(name.as_bytes()))
+        .unwrap_or_default()
+}
 
 /// Generates a passphrase file beside the configuration, and returns a report.
 pub(super) fn create(config: &Path, advice: &Advice) -> anyhow::Result<String> {

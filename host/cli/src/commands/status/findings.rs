@@ -8,12 +8,13 @@
 //! Removing a member starts a new one. Former members know the earlier ones, which are accepted
 //! until `keyhost team retire` makes them *retired*.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use anyhow::bail;
 use keyhost::team::{Exposures, recovery_advice};
 use keyhost::tofu;
+use keyhost::tofu::guard::Unguarded;
 use keyhost_secrets::message::{Message, message};
 
 use crate::advice::Advice;
@@ -45,8 +46,7 @@ pub(super) struct Findings {
 
     /// The directories of the states.
     modules: Vec<PathBuf>,
-    /// Those that have `strict`, but no guard file to stop a `tofu` that runs without keyhost.
-    unguarded: BTreeSet<PathBuf>,
+    unguarded: Vec<Unguarded>,
 
     has_state: bool,
     /// The number of states that pass a recovery drill, but lack the current generation. They do
@@ -60,9 +60,7 @@ impl Findings {
     pub(super) fn add(&mut self, place: &Place<'_>, status: &tofu::Status, advice: &Advice) {
         self.modules.push(place.directory.to_owned());
         self.has_state |= status.exists;
-        if status.lacks_guard {
-            self.unguarded.insert(place.directory.to_owned());
-        }
+        self.unguarded.extend(status.unguarded.clone());
         if let Some(team) = &status.team {
             self.key_versions.add(&team.member_versions, advice);
             if !team.accepted.is_empty() {
@@ -121,7 +119,7 @@ impl Findings {
         command: &Status,
         errors: &[anyhow::Error],
     ) -> anyhow::Result<()> {
-        self.print_notes(global);
+        self.print_notes();
         // An error is likely to have named the same unreadable path.
         if errors.is_empty() {
             for message in &self.omissions {
@@ -147,6 +145,14 @@ impl Findings {
         if let Some(advice) = &self.outdated.instead_of_rekey {
             stderr::help(advice);
         }
+
+        let problems = guard::describe(global, &self.unguarded, &self.modules);
+        if command.check {
+            return guard::fail_with(problems);
+        }
+        for problem in problems {
+            stderr::note(&format!("note: {}", problem.summary()));
+        }
         Ok(())
     }
 
@@ -162,30 +168,7 @@ impl Findings {
     }
 
     /// Prints the advice that never fails the command.
-    fn print_notes(&self, global: &Global) {
-        if !self.unguarded.is_empty() {
-            let names: Vec<_> = self
-                .unguarded
-                .iter()
-                .map(|path| match files::shown(path) {
-                    name if name == "." => "the working directory".to_owned(),
-                    name => name,
-                })
-                .collect();
-            let advice = match global.named_config() {
-                Some(_) => guard::PRINT_IN_EACH_DIRECTORY,
-                None => "run `keyhost init --all-guards` beside the keyhost.hcl that applies there",
-            };
-            stderr::note(&format!(
-                "note: no guard file stops tofu from writing an unencrypted state in {}; {advice}",
-                names.join(", ")
-            ));
-        }
-        // A guard file that Git ignores is missing in other clones.
-        if let Some(note) = guard::ignored_note(&self.modules) {
-            stderr::note(&format!("note: {note}"));
-        }
-
+    fn print_notes(&self) {
         for (file, advice) in &self.unretired {
             let advice = advice.clone().among_commands(self.command_count());
             let retire = advice.command("keyhost team retire");

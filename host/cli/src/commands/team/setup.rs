@@ -8,7 +8,7 @@
 //! - There is no configuration here, and a parent's block lacks its key file: create that file.
 //! - There is no configuration here, in any other case: write one that overrides any parent's.
 //!
-//! Except in the third case, it also writes the *guard*, which makes `tofu` fail without keyhost.
+//! It also writes the *guards*, which make `tofu` fail without keyhost.
 //!
 //! `convert` is for a configuration that already has another key, which becomes the fallback.
 //!
@@ -35,7 +35,6 @@ use super::{providers, warn_and_list_changes};
 use crate::cli::team::{Team, TeamInit};
 use crate::cli::{Global, Search};
 use crate::commands::init::gitignore::report_ignored;
-use crate::commands::init::strict::InheritedStrict;
 use crate::commands::init::unsearched::unsearched_parent;
 use crate::commands::init::{guard, next_steps, own_config};
 use crate::{advice, files, stderr};
@@ -81,7 +80,8 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
         let is_complete_in_parent = !own.exists() && key.path().exists();
         if !is_complete_in_parent {
             let report = create_configured(global, &key, &keys, command)?;
-            return files::print(advice::current().complete(&report));
+            files::print(advice::current().complete(&report))?;
+            return guard::require_all(global, &command.guards);
         }
     }
 
@@ -89,7 +89,8 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
     let inherited = (found != own && found.is_file()).then_some(found.as_path());
     let report = configure_directory(global, &own, inherited, &keys, command)?;
     // The suggested commands `cd` to the module beside `own`, where `tofu` has to run.
-    files::print(advice::current().beside(&own).complete(&report))
+    files::print(advice::current().beside(&own).complete(&report))?;
+    guard::require_all(global, &command.guards)
 }
 
 /// Gives `own` a new team key in place of the `inherited` configuration's key. Returns a report.
@@ -106,20 +107,17 @@ fn configure_directory(
         .map(Path::to_owned)
         .or_else(|| unsearched_parent(own));
 
-    // The parent's `strict = true` would stop applying here, so `own` gets a copy.
-    let strict = InheritedStrict::of(parent.as_deref(), own);
     let mut report = if own.exists() {
-        extend_config(global, own, keys, strict)?
+        extend_config(global, own, keys)?
     } else {
-        write_config(global, own, keys, strict)?
+        write_config(global, own, keys)?
     };
     if let Some(parent) = parent.as_deref().map(files::shown) {
         report += &format!("it overrides {parent} in this directory\n");
     }
-    report += strict.report();
 
     // `own` has a key by this point, so it is also the configuration that applies here.
-    report += &guard::install_chosen(global, own, own, &command.guards)?;
+    report += &guard::install_all(global, Some(own), &command.guards)?;
     // `--migrate-from parent` can use only a parent that keyhost's search finds.
     if let Some(parent) = inherited.map(files::shown) {
         report += &format!(
@@ -140,12 +138,11 @@ fn create_configured(
     // A key `varies` if variables or the workspace choose its file, so each new environment lacks
     // one. Otherwise, states may already depend on a file that was lost.
     let may_be_lost = !key.path().exists() && !key.varies();
-    let own = own_config(global);
 
     let mut report = create(key, keys)?;
-    if own.exists() {
-        report += &guard::install_chosen(global, &own, &own, &command.guards)?;
-    }
+    let own = own_config(global);
+    let used = own.exists().then_some(own.as_path());
+    report += &guard::install_all(global, used, &command.guards)?;
     if may_be_lost {
         report += "\nTo re-encrypt states whose key file is lost, pass a recovery key or the private key of a member of that file:\n  keyhost rekey --recovery-identity FILE\n";
     }
@@ -153,12 +150,7 @@ fn create_configured(
 }
 
 /// Adds a team key to a configuration that does not encrypt states yet.
-fn extend_config(
-    global: &Global,
-    path: &Path,
-    keys: &NewKeys,
-    strict: InheritedStrict,
-) -> anyhow::Result<String> {
+fn extend_config(global: &Global, path: &Path, keys: &NewKeys) -> anyhow::Result<String> {
     let file = Editable::read(path)?;
     let config = parse(global, path, &file.text)?;
     let name = files::shown(path);
@@ -171,18 +163,13 @@ fn extend_config(
     );
 
     let setup = Setup::new(&providers(global, &config), &file.text, &key_file(path))?;
-    let text = strict.add_to(setup.text);
+    let text = setup.text;
     let report = create_for(global, path, &text, keys)?;
     file.replace(&text)?;
     Ok(report + &format!("added the team key to {name}: commit it\n") + &report_ignored(path))
 }
 
-fn write_config(
-    global: &Global,
-    path: &Path,
-    keys: &NewKeys,
-    strict: InheritedStrict,
-) -> anyhow::Result<String> {
+fn write_config(global: &Global, path: &Path, keys: &NewKeys) -> anyhow::Result<String> {
     Editable::check(path)?;
     // keyhost searches only for `keyhost.hcl`, so the user may have forgotten to name a JSON file.
     // Unless a configuration is named, `path` is always `keyhost.hcl`.
@@ -194,7 +181,7 @@ fn write_config(
         )
     );
 
-    let text = strict.add_to(TEMPLATE.replace("FILE", &key_file(path)));
+    let text = TEMPLATE.replace("FILE", &key_file(path));
     let report = create_for(global, path, &text, keys)?;
     files::create(path, text.as_bytes(), 0o644)?;
     Ok(report + &format!("wrote {}: commit it\n", files::shown(path)) + &report_ignored(path))

@@ -122,6 +122,8 @@ impl World {
             self.expect(&format!("{init} --no-guard"), &[])?;
         }
         self.configure(model);
+        let guard = format!("keyhost init --print guard >{CONSUMER}/keyhost_override.tf");
+        self.expect(&guard, &[])?;
         // The data sources come after the apply, so that every plan shows their values as new.
         let apply = format!(
             "cd {CONSUMER} && keyhost exec -- tofu apply -auto-approve -var revision={REVISION}"

@@ -79,7 +79,7 @@ pub(crate) fn change_arguments(change: Change) -> String {
 /// and initializes the module. A Terragrunt unit needs no such command.
 pub(crate) fn prepare_module(repository: &Repository, module: usize) -> Option<String> {
     let (form, file) = match repository.modules[module].kind {
-        Kind::Guard => ("guard", "keyhost_override.tofu"),
+        Kind::Guard => ("guard", "keyhost_override.tf"),
         Kind::Block => ("hcl", "encryption.tf"),
         Kind::Unit => return None,
     };

@@ -101,7 +101,7 @@ fn an_interrupted_team_init_can_be_repeated() {
     let init = ["team", "init", MEMBER];
     interrupt(prepare, &init, "", |fixture, _| {
         fixture.succeed(&init, "");
-        assert!(fixture.path("keyhost_override.tofu").exists());
+        assert!(fixture.path("keyhost_override.tf").exists());
         let state = fixture.succeed(&["state", "encrypt", "-"], STATE);
         assert_eq!(fixture.succeed(&["state", "decrypt", "-"], &state), STATE);
     });

@@ -133,11 +133,6 @@ impl Invocation {
         Some(Self::new(&command))
     }
 
-    /// Whether the command is `terraform` with a subcommand that may write a state or plan.
-    pub(crate) fn writes_with_terraform(&self) -> bool {
-        self.mode == Mode::Terraform && tofu_mode(&self.command) == Mode::ReadWrite
-    }
-
     /// Whether the command is `tofu state`, which neither reads nor writes a plan.
     pub(crate) fn is_state_command(&self) -> bool {
         self.is_tofu() && self.command.words().first() == Some(&"state")

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::opentofu::state_resolution::caller::Caller;
+use crate::opentofu::state_resolution::resolver::Unit;
 
 /// The maximum number of events kept. Beyond it, the oldest event is dropped.
 const MAXIMUM_EVENTS: usize = 4096;
@@ -92,6 +93,8 @@ pub(crate) struct Activity {
     pub(crate) errors: BTreeSet<RequestError>,
     /// The module's own directory. Terragrunt runs `tofu` in a copy.
     pub(crate) source: Option<PathBuf>,
+    /// The state for which a `tofu` that writes was given a key.
+    pub(crate) written: Option<Unit>,
     /// Whether the agent refused `tofu` a key, with an error that says how to fix the problem.
     pub(crate) was_refused: bool,
     pub(crate) refusals: Refusals,

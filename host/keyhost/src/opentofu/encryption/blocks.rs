@@ -37,6 +37,11 @@ const TRANSPORT: [&str; 7] = [
 /// The `key_length` of an exported KMS block that sets none, in bytes. OpenTofu requires one.
 const DEFAULT_KEY_LENGTH: u16 = 32;
 
+/// The name of the two methods that the *guard file* refers to, and that no module declares. Any
+/// `state` target in `TF_ENCRYPTION` overrides the reference to the `aes_gcm` one. The `external`
+/// one needs [`Blocks::pass_guard`].
+pub(super) const GUARD_METHOD: &str = "run_with_keyhost_exec";
+
 /// The contents of an `encryption` block. The functions that declare a key provider or a method
 /// return an HCL reference to it.
 #[derive(Default)]
@@ -92,6 +97,13 @@ impl Blocks {
         let mut attributes = vec![("encrypt_command", encrypt), ("decrypt_command", decrypt)];
         attributes.extend(keys.map(|keys| ("keys", keys)));
         self.declare(["method", "external", name], attributes)
+    }
+
+    /// Declares the method of the guard's data source. No module has that data source, and the
+    /// method has no key provider, so `tofu` starts nothing for it.
+    pub(super) fn pass_guard(&mut self) -> Result<()> {
+        self.external_method(GUARD_METHOD, fail(), fail(), None)?;
+        Ok(())
     }
 
     pub(super) fn unencrypted(&mut self) -> Result<Expression> {

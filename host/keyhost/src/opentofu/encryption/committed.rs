@@ -21,7 +21,7 @@ use std::sync::Arc;
 
 use hcl::{Block, Body, Expression};
 use keyhost_config::Config;
-use keyhost_config::module::GUARD_FILE;
+use keyhost_config::module::guard_files;
 use keyhost_config::reference::Address;
 use keyhost_config::states::States;
 use keyhost_config::target::TargetName;
@@ -29,7 +29,7 @@ use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
 use keyhost_policy::log::NoLog;
 use keyhost_sandbox::component::cache::Cache;
 
-use super::blocks::{self, Blocks};
+use super::blocks::{self, Blocks, GUARD_METHOD};
 use super::targets::{AesGcm, Target, TofuMethod, targets};
 use crate::error::Result;
 use crate::keys::external_key_provider::names;
@@ -44,10 +44,6 @@ use crate::paths::canonical;
 /// A guessed name that stands for [`names::COMMON_KEY`]. `exec` and `rekey` store a copy of the
 /// metadata under that key, whatever the method is called.
 const ANY_METHOD: &str = "any";
-
-/// The name of the method that the *guard file* refers to. That file makes `tofu` fail if no such
-/// method exists. Under `keyhost exec`, `TF_ENCRYPTION` overrides the reference.
-pub(crate) const GUARD_METHOD: &str = "run_with_keyhost_exec";
 
 /// The form of the generated encryption settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,12 +80,16 @@ pub fn standalone(
     let mut generator = Generator {
         providers: &providers,
         keyhost,
-        is_guarded: form == Form::Module && directory.join(GUARD_FILE).exists(),
+        is_guarded: form == Form::Module && !guard_files(directory).is_empty(),
         has_var_files: has_var_files(config, directory, form),
         blocks: Blocks::default(),
     };
     for target in targets(&providers, &survey, &Migration::None)? {
         generator.target(&target)?;
+    }
+
+    if generator.is_guarded || form == Form::Environment {
+        generator.blocks.pass_guard()?;
     }
 
     let mut body = generator.blocks.into_body();

@@ -79,7 +79,8 @@ impl<'a> Writer<'a> {
         })
     }
 
-    pub(super) fn into_text(self) -> Result<Zeroizing<String>> {
+    pub(super) fn into_text(mut self) -> Result<Zeroizing<String>> {
+        self.blocks.pass_guard()?;
         blocks::format(self.blocks.into_body()).map(Zeroizing::new)
     }
 

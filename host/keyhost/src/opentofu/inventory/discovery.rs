@@ -17,7 +17,7 @@ use std::path::{Component, Path, PathBuf};
 use keyhost_config::backend::BackendBlock;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::lookup::{FILE_NAME, relative};
-use keyhost_config::module::GUARD_FILE;
+use keyhost_config::module::guard_files;
 use keyhost_config::outline::Outline;
 use keyhost_config::states::States;
 
@@ -132,7 +132,7 @@ impl Candidate {
 
     /// Whether the module is set up to encrypt a state, which only a root module can have.
     pub(crate) fn encrypts_state(&self) -> bool {
-        self.listing.has(GUARD_FILE)
+        !guard_files(&self.source).is_empty()
             || Outline::read(&self.source, &Inputs::default())
                 .state_provider
                 .is_some_and(|provider| provider.keyhost_address.is_some())

@@ -1,5 +1,6 @@
 //! Lists root modules and Terragrunt units without running a program.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use keyhost_config::module::is_module_file;
@@ -11,7 +12,7 @@ use crate::error::{Error, Result, UnitError};
 use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::tree::{Listing, Tree, UNIT_FILES};
-use crate::paths::canonical;
+use crate::paths::{canonical, repository};
 
 /// The limit for a file that is searched for `source` arguments.
 const MAXIMUM_FILE_SIZE: usize = 16 << 20;
@@ -44,69 +45,99 @@ pub fn find_modules(directory: &Path) -> Result<Vec<PathBuf>> {
 /// If a directory cannot be read.
 pub fn find_root_modules(directory: &Path) -> Result<Vec<PathBuf>> {
     let lookup = Lookup::new(Environment::current(), None, true);
+    let found = search(&lookup, directory);
+    let modules = roots_among(&found, &lookup.environment);
+
+    for result in found.into_values() {
+        if let Found::Failed(error @ Error::Unit(UnitError::Unreadable { .. })) = result {
+            return Err(error);
+        }
+    }
+    Ok(modules)
+}
+
+/// The root modules and Terragrunt units among the results of a search.
+pub(crate) fn roots_among(
+    found: &BTreeMap<PathBuf, Found>,
+    environment: &Environment,
+) -> Vec<PathBuf> {
     let mut modules: Vec<PathBuf> = Vec::new();
     // Iterate in reverse, so that subdirectories come before their parent.
-    for (path, found) in search(&lookup, directory).into_iter().rev() {
-        let is_module = match found {
+    for (path, found) in found.iter().rev() {
+        let is_module = match found.candidate() {
             // A `terragrunt.hcl` above other units is usually only included by them.
-            Found::Directory(Candidate { listing, .. }) if listing.is_unit() => {
-                let is_leaf = modules.last().is_none_or(|last| !last.starts_with(&path));
-                is_leaf || listing.is_module() || mentions_source(&path)
+            Some(Candidate { listing, .. }) if listing.is_unit() => {
+                let is_leaf = modules.last().is_none_or(|last| !last.starts_with(path));
+                is_leaf || listing.is_module() || mentions_source(path)
             }
-            Found::Directory(candidate) => candidate.is_root_module(&lookup.environment),
-            Found::Failed(error @ Error::Unit(UnitError::Unreadable { .. })) => return Err(error),
-            Found::Skipped(_) | Found::Failed(_) => false,
+            Some(candidate) => candidate.is_root_module(environment),
+            None => false,
         };
         if is_module {
-            modules.push(path);
+            modules.push(path.clone());
         }
     }
 
     modules.reverse();
-    Ok(modules)
+    modules
 }
 
 /// Returns the modules in or below `directory` that [`find_root_modules`] leaves out, and that no
-/// `source` there names. Each is either a root module whose local state does not exist yet, or a
-/// child module that is used elsewhere.
-#[doc(hidden)]
-pub fn find_unused_modules(directory: &Path) -> Vec<PathBuf> {
+/// `source` in the repository names. Each is either a root module whose local state does not exist
+/// yet, or a child module that is used elsewhere.
+pub(crate) fn find_unused_modules(directory: &Path) -> Vec<PathBuf> {
     let lookup = Lookup::new(Environment::current(), None, true);
-    let tree = Tree::read(directory);
-    let sources: Vec<_> = tree.listings.iter().flat_map(local_sources).collect();
-    let is_unused = |candidate: &Candidate| {
-        candidate.listing.is_module()
-            && !candidate.listing.is_unit()
-            && !candidate.is_root_module(&lookup.environment)
-            && !sources.contains(&candidate.source)
-    };
-
-    let mut found = search(&lookup, directory);
-    found.retain(|_, found| found.candidate().is_some_and(is_unused));
-    found.into_keys().collect()
+    unused_among(&search(&lookup, directory), &lookup.environment, directory)
 }
 
-/// The absolute paths in a directory's `source` arguments. Interpolations are not evaluated.
-fn local_sources(listing: &Listing) -> Vec<PathBuf> {
+/// Like [`find_unused_modules`], for the results of a search of `directory`.
+pub(crate) fn unused_among(
+    found: &BTreeMap<PathBuf, Found>,
+    environment: &Environment,
+    directory: &Path,
+) -> Vec<PathBuf> {
+    let directory = canonical(directory);
+    let tree = Tree::read(repository(&directory).unwrap_or(&directory));
+    let named: Vec<_> = tree.listings.iter().flat_map(sources).flatten().collect();
+
+    found
+        .values()
+        .filter_map(Found::candidate)
+        .filter(|candidate| candidate.listing.is_module() && !candidate.listing.is_unit())
+        .filter(|module| !module.is_root_module(environment) && !named.contains(&module.source))
+        .map(|module| module.listing.path.clone())
+        .collect()
+}
+
+/// The absolute path of each `source` argument in a directory's files, or `None` for one that is not
+/// a local path. The only interpolation that is evaluated is Terragrunt's `get_repo_root()`.
+pub(crate) fn sources(listing: &Listing) -> Vec<Option<PathBuf>> {
+    let directory = canonical(&listing.path);
+    let resolve = |value: &str| {
+        let (path, _) = value.trim_start().strip_prefix('"')?.split_once('"')?;
+        match path.strip_prefix("${get_repo_root()}/") {
+            Some(path) => Some(repository(&directory)?.join(path)),
+            None => path.starts_with('.').then(|| directory.join(path)),
+        }
+    };
     let names = listing
         .files
         .iter()
         .filter(|name| is_module_file(name) || name.ends_with(".hcl"));
 
     let mut sources = Vec::new();
-    for bytes in names.flat_map(|name| file::read(&listing.path.join(name), MAXIMUM_FILE_SIZE)) {
+    for bytes in names.flat_map(|name| file::read(&directory.join(name), MAXIMUM_FILE_SIZE)) {
         let text = String::from_utf8_lossy(&bytes);
-        let paths = text
+        let values = text
             .lines()
-            .filter(|line| {
-                !line.trim_start().starts_with(['#', '/'])
-                    && line
-                        .split([' ', '\t', '"', '='])
-                        .any(|word| word == "source")
-            })
-            .flat_map(|line| line.split('"'))
-            .filter(|string| string.starts_with('.'));
-        sources.extend(paths.map(|path| canonical(&listing.path.join(path))));
+            .filter(|line| !line.trim_start().starts_with(['#', '/']))
+            .flat_map(|line| line.split("source").skip(1))
+            // In JSON, a quotation mark and a colon follow the name.
+            .filter_map(|rest| {
+                rest.trim_start_matches([' ', '\t', '"'])
+                    .strip_prefix(['=', ':'])
+            });
+        sources.extend(values.map(|value| resolve(value).map(|path| canonical(&path))));
     }
     sources
 }

@@ -8,7 +8,7 @@
 //! takes a run of `tofu`, so it is read only with some evidence that the command used its module.
 //!
 //! An unencrypted state is an error if the command is `tofu` itself, or if the module has a *guard
-//! file*, which stops `tofu` from running without keyhost. Any other module may be left to
+//! file*, which shows that it is meant to use keyhost. Any other module may be left to
 //! Terraform on purpose, and only causes a warning.
 
 use std::collections::BTreeSet;
@@ -17,6 +17,7 @@ use std::iter;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
+use keyhost_config::module::guard_files;
 use keyhost_config::{lookup, workspace};
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::file;
@@ -24,7 +25,7 @@ use keyhost_secrets::message::{Explain, Message, message, shell_word};
 use serde_json::Value;
 
 use super::diagnosis::{self, Finding};
-use super::{guard, remote};
+use super::remote;
 use crate::error::{Result, TofuError};
 use crate::keys::envelope::Contents;
 use crate::keys::external_key_provider::metadata::unwrap;
@@ -80,9 +81,13 @@ impl Check {
     /// started for this command.
     pub fn before(server: &Server, command: &[OsString], migration: &Migration) -> Option<Self> {
         let invocation = Invocation::new(command);
-        // `tofu test` needs no key, but can leave an unencrypted state.
-        let may_leave_state =
-            matches!(invocation.mode, Mode::ReadWrite | Mode::Wrapper) || invocation.is_test();
+        let may_leave_state = match invocation.mode {
+            Mode::ReadWrite | Mode::Wrapper => true,
+            // Terraform ignores a guard that is still a `.tofu` file.
+            Mode::Terraform => !guard_files(&invocation.directory).is_empty(),
+            // `tofu test` needs no key, but can leave an unencrypted state.
+            _ => invocation.is_test(),
+        };
         // In a migration away from keyhost, the user has asked for another key, or for none.
         if !may_leave_state || matches!(migration, Migration::To(_)) {
             return None;
@@ -177,7 +182,7 @@ impl Check {
             let source = site.as_ref().map_or(&*directory, |site| site.source());
             // Excluding a module in a `states` block silences the warning, but not the error. If
             // those blocks are unusable, `warn_about_unjudged` has covered a local state.
-            if self.invocation.is_tofu() || directory.join(guard::FILE_NAME).exists() {
+            if self.invocation.is_tofu() || !guard_files(&directory).is_empty() {
                 to_refuse.insert(shown(source));
             } else if lookup
                 .declared(source)
@@ -409,7 +414,7 @@ impl Check {
             return None;
         }
         let is_likely = directory == canonical(&self.invocation.directory)
-            || (directory.join(guard::FILE_NAME).exists() && is_from_terraform(data));
+            || (!guard_files(directory).is_empty() && is_from_terraform(data));
         is_likely.then_some(Evidence::Suspicion)
     }
 

@@ -5,8 +5,7 @@
 //! [`Finding`]s:
 //!
 //! - `keyhost exec` calls [`before_command`] and [`after_command`].
-//! - `keyhost doctor` calls [`examine`], which also looks for risks such as an unencrypted backup
-//!   or a missing *guard file*. That file stops `tofu` from running without keyhost.
+//! - `keyhost doctor` calls [`examine`], which also looks for risks such as an unencrypted backup.
 
 mod errored;
 mod failures;
@@ -21,12 +20,13 @@ use keyhost_config::backend::BackendBlock;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::lookup;
 use keyhost_config::method::Method;
+use keyhost_config::module::guard_files;
 use keyhost_config::outline::{Outline, lacks_value};
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::{Explain, Message};
 use keyhost_secrets::{file, shown_text};
 
-use super::{guard, remote};
+use super::remote;
 use crate::error::Error;
 use crate::keys::envelope::Contents;
 use crate::keys::migration::{Migration, OtherMethod};
@@ -39,7 +39,6 @@ use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::neighbour;
 use crate::opentofu::state_resolution::passed_over::PassedOver;
 use crate::opentofu::state_resolution::site::Site;
-use crate::opentofu::state_resolution::tree::Listing;
 use crate::paths::canonical;
 
 #[doc(hidden)]
@@ -115,12 +114,8 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
 
     // After a migration away from keyhost, a guard file would still stop plain `tofu`.
     if succeeded && matches!(migration, Migration::To(_)) {
-        for directory in &directories {
-            let path = directory.join(guard::FILE_NAME);
-            if path.exists() {
-                findings.push(Finding::LeftoverGuard(path));
-            }
-        }
+        let guards = directories.iter().flat_map(|module| guard_files(module));
+        findings.extend(guards.map(Finding::LeftoverGuard));
     }
     findings
 }
@@ -246,15 +241,6 @@ pub fn examine(agent: &Agent, directory: &Path) -> Vec<Finding> {
         for fallback in module.state.iter().skip(1) {
             findings.push(Finding::ModuleFallback(fallback.clone()));
         }
-    }
-
-    // A module whose own `encryption` block has a method for the state needs no guard.
-    if module.is_module && guard::own_method(&module).is_none() && !guard::is_active(directory) {
-        findings.push(Finding::MissingGuard(directory.join(guard::FILE_NAME)));
-    }
-    // A Terragrunt stack generates its units, so it has to arrange for their guard files.
-    if Listing::read(directory).is_ok_and(|listing| guard::is_unguarded_stack(&listing)) {
-        findings.push(Finding::UnguardedStack(directory.to_owned()));
     }
     findings
 }

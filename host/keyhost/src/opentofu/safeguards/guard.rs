@@ -1,53 +1,92 @@
-//! A module file that makes `tofu` fail, instead of writing an unencrypted state, when it runs
-//! without keyhost.
+//! The *guard*: a module file that makes `tofu` and Terraform fail, instead of writing an
+//! unencrypted state, when they run without keyhost.
 //!
-//! The guard refers to an encryption method that does not exist, and the settings of `keyhost exec`
-//! override that reference. A file that someone has emptied or commented out stops nothing, so a
-//! guard counts only if it names that method outside a comment.
+//! Terraform fails on the guard's `encryption` block. `tofu` fails on its two references to methods
+//! that do not exist. Any `TF_ENCRYPTION` with a `state` block overrides the first, so the second
+//! is in a data source that no module has, and only keyhost's settings declare its method.
+//!
+//! A file that someone has emptied or commented out stops nothing, so a guard counts only if it
+//! names its methods outside a comment. Releases up to 0.11 wrote a `.tofu` file with only the
+//! first reference. Terraform ignores that file, and `tofu` reads it in place of the `.tf` file.
+
+mod coverage;
+mod unguarded;
 
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use keyhost_config::lookup::relative;
+use keyhost_config::module::{GUARD_FILES, guard_files};
 use keyhost_config::outline::Outline;
 use keyhost_secrets::file;
 use memchr::memmem;
 
 use crate::git;
-use crate::opentofu::encryption::committed::GUARD_METHOD;
-use crate::opentofu::state_resolution::tree::{Listing, STACK_DIRECTORY, Tree};
+use crate::opentofu::state_resolution::tree::STACK_DIRECTORY;
 use crate::paths::{canonical, repository};
 
 #[doc(hidden)]
-pub use super::terraform::refuse_terraform;
+pub use coverage::Coverage;
 #[doc(hidden)]
-pub use crate::opentofu::inventory::root_modules::find_unused_modules;
+pub use unguarded::{Unguarded, missing_after_command};
 
-/// The file's name. An override file can coexist with the module's own `encryption` block, and
-/// Terraform, which has no such block, ignores `.tofu` files.
-pub const FILE_NAME: &str = keyhost_config::module::GUARD_FILE;
+/// The file's name. An override file can coexist with the module's own `encryption` block.
+pub const FILE_NAME: &str = GUARD_FILES[0];
 
-/// The file's contents.
+/// The file's contents. `tofu` and Terraform quote the lines that have a comment in their errors.
 pub const CONTENTS: &str = "\
-# Stops tofu from writing an unencrypted state when it runs without keyhost. Commit this file.
+# Stops tofu and Terraform from writing an unencrypted state without keyhost. Commit this file.
 # Delete it if the module gets its own `encryption` block.
 terraform {
-  encryption {
+  encryption { # Terraform cannot encrypt states. Use OpenTofu: keyhost exec -- tofu
     state {
       method = method.aes_gcm.run_with_keyhost_exec # Run: keyhost exec -- COMMAND
+    }
+    remote_state_data_sources {
+      remote_state_data_source \"keyhost_guard\" {
+        method = method.external.run_with_keyhost_exec # Needs the TF_ENCRYPTION of keyhost exec
+      }
     }
   }
 }
 ";
 
+/// The guard of earlier releases, without comments and white space.
+const EARLIER_CODE: &str =
+    "terraform{encryption{state{method=method.aes_gcm.run_with_keyhost_exec}}}";
+
+const STATE_METHOD: &str = "method.aes_gcm.run_with_keyhost_exec";
+const DATA_SOURCE_METHOD: &str = "method.external.run_with_keyhost_exec";
+
 /// The most that is read of a guard or a Terragrunt file, in bytes.
 const MAXIMUM_SIZE: usize = 16 << 20;
 
-/// Whether the module in `directory` has a guard file that stops `tofu`.
+/// Whether the module in `directory` has a guard that stops both `tofu` and Terraform.
+fn is_active(directory: &Path) -> bool {
+    has_outside_comments(&directory.join(FILE_NAME), DATA_SOURCE_METHOD)
+        && guard_files(directory)
+            .iter()
+            .all(|path| has_outside_comments(path, STATE_METHOD))
+}
+
+/// Whether the module in `directory` lacks only [`CONTENTS`] in place of its present guard files,
+/// and the user would lose no settings with them.
 #[doc(hidden)]
-pub fn is_active(directory: &Path) -> bool {
-    has_outside_comments(&directory.join(FILE_NAME), GUARD_METHOD)
+pub fn can_install(directory: &Path) -> bool {
+    let files = guard_files(directory);
+    let is_current = is_active(directory) && files.len() == 1;
+    !is_current && !files.iter().any(|path| has_other_settings(path))
+}
+
+fn has_other_settings(guard: &Path) -> bool {
+    let code = |text: &[u8]| {
+        let mut code = without_comments(text);
+        code.retain(|byte| !byte.is_ascii_whitespace());
+        code
+    };
+    let known = [Vec::new(), EARLIER_CODE.into(), code(CONTENTS.as_bytes())];
+    !file::read(guard, MAXIMUM_SIZE).is_ok_and(|text| known.contains(&code(&text)))
 }
 
 /// The method with which a module's own `encryption` block encrypts its state, if any. A module
@@ -90,49 +129,6 @@ fn is_generated(guard: &Path) -> bool {
     guard.iter().any(|part| part == STACK_DIRECTORY)
         || file::read(guard, MAXIMUM_SIZE)
             .is_ok_and(|text| text.starts_with(b"# Generated by Terragrunt"))
-}
-
-/// The Terragrunt stacks in and below `directory` whose units are not known to be guarded.
-#[doc(hidden)]
-pub fn unguarded_stacks(directory: &Path) -> Vec<PathBuf> {
-    Tree::read(directory)
-        .listings
-        .into_iter()
-        .filter(is_unguarded_stack)
-        .map(|stack| stack.path)
-        .filter(|path| path.iter().all(|part| part != STACK_DIRECTORY))
-        .collect()
-}
-
-/// A stack's units are generated, so a guard file has to come from their sources or from a
-/// `generate` block in or above the stack.
-pub(super) fn is_unguarded_stack(stack: &Listing) -> bool {
-    let source = canonical(&stack.path);
-    stack.is_stack() && !has_generator(&source) && !has_guarded_units(&source)
-}
-
-/// Whether a file in or above the stack, within its repository, generates a guard.
-fn has_generator(stack: &Path) -> bool {
-    stack
-        .ancestors()
-        .take_while(|parent| repository(stack).is_none_or(|top| parent.starts_with(top)))
-        .flat_map(Listing::read)
-        .any(generates_guard)
-}
-
-fn has_guarded_units(stack: &Path) -> bool {
-    let tree = Tree::read(&stack.join(STACK_DIRECTORY));
-    let is_guarded =
-        |unit: &PathBuf| is_active(unit) || Listing::read(unit).is_ok_and(generates_guard);
-    !tree.units.is_empty() && tree.units.iter().all(is_guarded)
-}
-
-fn generates_guard(listing: Listing) -> bool {
-    listing
-        .files
-        .iter()
-        .filter(|name| name.ends_with(".hcl"))
-        .any(|name| has_outside_comments(&listing.path.join(name), FILE_NAME))
 }
 
 fn has_outside_comments(hcl_file: &Path, word: &str) -> bool {

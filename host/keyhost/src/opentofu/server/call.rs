@@ -285,6 +285,12 @@ fn check_call(
     if call.is_first(stored) {
         check_first_call(agent, unit, caller, call)?;
         agent.journal.record_start(caller);
+        if writes(unit, command) {
+            let written = Some(unit.clone());
+            agent
+                .journal
+                .record(caller, |activity| activity.written = written);
+        }
     } else if matches!(call.role, Role::Probe | Role::Read { .. })
         && let Some(theirs) = &caller.environment
     {

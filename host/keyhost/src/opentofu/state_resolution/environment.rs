@@ -91,6 +91,14 @@ impl Environment {
         value.to_str()
     }
 
+    /// Whether this is a CI job or another automated run, whose new files nobody would commit.
+    pub(crate) fn is_automated(&self) -> bool {
+        ["CI", "TF_IN_AUTOMATION", "TF_BUILD"]
+            .into_iter()
+            .filter_map(|name| self.get(name))
+            .any(|value| value != "0" && !value.eq_ignore_ascii_case("false"))
+    }
+
     /// Whether [`set_leased`] set a variable. Only for an AWS credential does this also check that
     /// the value is still the same.
     pub(crate) fn is_leased(&self, name: &str) -> bool {

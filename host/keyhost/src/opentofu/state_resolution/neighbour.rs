@@ -9,7 +9,7 @@ use std::path::Path;
 
 use keyhost_config::inputs::Inputs;
 use keyhost_config::lookup::FILE_NAME;
-use keyhost_config::module::GUARD_FILE;
+use keyhost_config::module::guard_files;
 use keyhost_config::outline::Outline;
 
 use super::lookup::{Lookup, Origin};
@@ -68,7 +68,7 @@ pub(crate) fn advice(source: &Path) -> String {
 /// Whether a module has a guard file, which makes `tofu` fail without keyhost, or a committed
 /// block: an `encryption` block in its own files that starts keyhost.
 fn has_keyhost_files(module: &Path) -> bool {
-    module.join(GUARD_FILE).exists()
+    !guard_files(module).is_empty()
         || Outline::read(module, &Inputs::default())
             .state_provider
             .is_some_and(|provider| provider.keyhost_address.is_some())

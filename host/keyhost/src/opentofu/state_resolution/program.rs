@@ -73,7 +73,7 @@ fn skip_shims(program: &OsStr, environment: &Environment) -> Option<OsString> {
 }
 
 /// Whether `path` resolves to this program, or to any file named `keyhost`.
-pub(crate) fn is_shim(path: &Path) -> bool {
+fn is_shim(path: &Path) -> bool {
     let own = env::current_exe().and_then(|own| own.canonicalize()).ok();
     path.canonicalize()
         .is_ok_and(|target| target.ends_with("keyhost") || Some(target) == own)

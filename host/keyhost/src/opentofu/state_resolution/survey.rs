@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use keyhost_config::inputs::Inputs;
-use keyhost_config::module::{GUARD_FILE, is_module_file};
+use keyhost_config::module::{GUARD_FILES, is_module_file};
 use keyhost_config::outline::{Outline, OwnMethod};
 use keyhost_config::target::TargetName;
 use keyhost_secrets::file;
@@ -100,7 +100,9 @@ impl Survey {
         let mut has_encryption = false;
         for name in &listing.files {
             // The guard file is keyhost's own, and its settings are meant to be replaced.
-            if name == GUARD_FILE || !(is_module_file(name) || name.ends_with(".hcl")) {
+            if GUARD_FILES.contains(&name.as_str())
+                || !(is_module_file(name) || name.ends_with(".hcl"))
+            {
                 continue;
             }
 

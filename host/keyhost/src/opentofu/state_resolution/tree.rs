@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use keyhost_config::lookup;
-use keyhost_config::module::{GUARD_FILE, is_module_file};
+use keyhost_config::module::{GUARD_FILES, is_module_file};
 use keyhost_secrets::file;
 
 use super::download::MARKER;
@@ -71,7 +71,8 @@ impl Listing {
     pub(crate) fn is_module(&self) -> bool {
         self.files
             .iter()
-            .any(|name| is_module_file(name) && name != GUARD_FILE && !name.starts_with('.'))
+            .filter(|name| !GUARD_FILES.contains(&name.as_str()))
+            .any(|name| is_module_file(name) && !name.starts_with('.'))
     }
 
     pub(crate) fn is_unit(&self) -> bool {

@@ -10,7 +10,6 @@
 //! delete it from the configuration and leave it in the block.
 
 use keyhost_config::inputs::Inputs;
-use keyhost_config::module::GUARD_FILE;
 use keyhost_config::outline::{Outline, OwnMethod, files_with_encryption};
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
@@ -78,8 +77,7 @@ fn describe(name: &TargetName, unit: &Unit) -> Message {
     // `tofu` runs in Terragrunt's copy of the module.
     if unit.site.working != unit.site.source() {
         // The advice names single files, because the rest of the copy may hold a local state.
-        let files = files_with_encryption(&unit.site.working);
-        for path in files.iter().filter(|path| !path.ends_with(GUARD_FILE)) {
+        for path in &files_with_encryption(&unit.site.working) {
             problem = problem.help(format!(
                 "Terragrunt keeps the files that it has generated, so also delete the block from {}",
                 shown(path)

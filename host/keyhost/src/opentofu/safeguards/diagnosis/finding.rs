@@ -7,9 +7,7 @@ use keyhost_secrets::shown_text;
 
 use super::errored;
 use crate::error::UnitError;
-use crate::opentofu::safeguards::guard;
 use crate::opentofu::state_resolution::neighbour;
-use crate::opentofu::state_resolution::tree::STACK_FILE;
 use crate::paths::module_name;
 
 /// A problem with a module that the user should know about.
@@ -29,11 +27,7 @@ pub enum Finding {
     ErroredState(PathBuf),
     /// The module's own `encryption` block has this fallback, which applies under keyhost too.
     ModuleFallback(String),
-    /// This [guard] file does not exist, or is empty or commented out.
-    MissingGuard(PathBuf),
-    /// The units of the Terragrunt stack in this directory are not known to get a [guard] file.
-    UnguardedStack(PathBuf),
-    /// This [guard] file still exists after a migration away from keyhost.
+    /// This guard file still exists after a migration away from keyhost.
     LeftoverGuard(PathBuf),
     /// The module has a backend of this type, to which `tofu` uploads the state or its outputs in
     /// plaintext, even with encryption.
@@ -149,22 +143,6 @@ impl Finding {
             Self::ModuleFallback(method) => message!(
                 "the module's own `encryption` block has the fallback {method}, which tofu also uses under `keyhost exec`",
                 help = "remove the fallback once every workspace is migrated"
-            ),
-            Self::MissingGuard(path) => message!(
-                "tofu writes an unencrypted state here if it runs without `keyhost exec`",
-                help = "run `keyhost init --print guard > {}`",
-                quote(path)
-            ),
-            Self::UnguardedStack(directory) => message!(
-                "the units of {} are generated, and have no guard unless their sources do",
-                shown(&directory.join(STACK_FILE)),
-                help = "add this block to a file that they include, such as root.hcl:\n  \
-                        generate \"keyhost_guard\" {{\n    \
-                          path      = \"{}\"\n    \
-                          if_exists = \"skip\"\n    \
-                          contents  = run_cmd(\"--terragrunt-quiet\", \"keyhost\", \"init\", \"--print\", \"guard\")\n  \
-                        }}",
-                guard::FILE_NAME
             ),
             Self::LeftoverGuard(path) => message!(
                 "{} still stops tofu from running without keyhost",
