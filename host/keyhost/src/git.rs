@@ -7,6 +7,7 @@
 //!
 //! The queries here see files as Git stores them. Only [`key_file`] runs filters.
 
+pub(crate) mod default_branch;
 pub(crate) mod key_file;
 
 use std::collections::HashSet;
@@ -22,58 +23,13 @@ use keyhost_secrets::{env_path, shown_text};
 
 use crate::paths::{canonical, directory_of, repository};
 
-/// The usual remotes' default branches. Only a clone is sure to have recorded the remote's `HEAD`.
-pub(crate) const DEFAULT_BRANCHES: [&str; 6] = [
-    "origin/HEAD",
-    "origin/main",
-    "origin/master",
-    "upstream/HEAD",
-    "upstream/main",
-    "upstream/master",
+/// Each changes what a path in a command matches. `git --literal-pathspecs` passes one to hooks.
+const PATHSPEC_VARIABLES: [&str; 4] = [
+    "GIT_GLOB_PATHSPECS",
+    "GIT_ICASE_PATHSPECS",
+    "GIT_LITERAL_PATHSPECS",
+    "GIT_NOGLOB_PATHSPECS",
 ];
-
-/// The concatenated versions of some absolute paths on these remote branches, as last fetched. Every
-/// plan waits for this, so it starts only one process. Files outside the last one's worktree are
-/// skipped.
-///
-/// The text is empty without a worktree or without Git. `None` means that Git failed.
-pub(crate) fn on_remote_branches(files: &[PathBuf], branches: &[&str]) -> Option<String> {
-    let Some(top) = files.last().and_then(|file| worktree(file)) else {
-        return Some(String::new());
-    };
-    let names = files
-        .iter()
-        .filter_map(|file| file.strip_prefix(top).ok()?.to_str());
-
-    let show = "show --ignore-missing --no-patch --no-show-signature --format=";
-    let mut arguments: Vec<_> = show.split(' ').map(String::from).collect();
-    for name in names {
-        for branch in branches {
-            arguments.push(format!("refs/remotes/{branch}:./{name}"));
-        }
-    }
-
-    let Ok(output) = run(top, &arguments) else {
-        return Some(String::new());
-    };
-    let text = stdout(output).ok()?;
-    Some(String::from_utf8_lossy(&text).into_owned())
-}
-
-/// Whether a commit of the current branch has had a file. `None` if that is unknown: there is no
-/// worktree, Git fails, or the clone's history is incomplete.
-pub(crate) fn was_committed(file: &Path) -> Option<bool> {
-    let top = worktree(file)?;
-    let list = "--literal-pathspecs rev-list --full-history --max-count=1 HEAD --";
-    let mut arguments: Vec<_> = list.split(' ').map(OsStr::new).collect();
-    arguments.push(file.as_os_str());
-    if !output(top, &arguments).ok()?.is_empty() {
-        return Some(true);
-    }
-
-    let is_shallow = output(top, &["rev-parse", "--is-shallow-repository"]).ok()?;
-    is_shallow.starts_with(b"false").then_some(false)
-}
 
 /// Reads `path`, which is relative to `directory`, from the index. `None` if Git fails, if the file
 /// has a conflict, or if a filter may make Git store other bytes than the file's.
@@ -207,21 +163,8 @@ pub fn is_git_unavailable(file: &Path) -> bool {
         && try_output(&directory, &["rev-parse", "--git-dir"]).is_none()
 }
 
-/// Git's error with advice, if Git is installed, but refuses the repository of a file.
-pub(crate) fn refusal(file: &Path) -> Option<Message> {
-    let output = run(worktree(file)?, &["rev-parse", "--git-dir"]).ok()?;
-
-    // Git has one exit status for all refusals, but names this setting in every language.
-    let help = if String::from_utf8_lossy(&output.stderr).contains("safe.directory") {
-        "if the checkout belongs to another user whom you trust, add it to Git's `safe.directory`"
-    } else {
-        "make `git status` work here; a linked worktree or a submodule needs its main repository"
-    };
-    stdout(output).err().map(|error| error.help(help))
-}
-
 /// The top of the worktree that has a path.
-fn worktree(path: &Path) -> Option<&Path> {
+pub(crate) fn worktree(path: &Path) -> Option<&Path> {
     path.ancestors().find(|top| top.join(".git").exists())
 }
 
@@ -241,6 +184,9 @@ fn run(directory: &Path, arguments: &[impl AsRef<OsStr>]) -> io::Result<Output> 
     // Disable fsmonitor and fetching, which both run programs that the repository configures.
     git.args(["-c", "core.fsmonitor=false"]).args(arguments);
     git.envs([("GIT_ALLOW_PROTOCOL", "none"), ("GIT_NO_LAZY_FETCH", "1")]);
+    for name in PATHSPEC_VARIABLES {
+        git.env_remove(name);
+    }
     // The hooks of a linked worktree get only `GIT_DIR`, which would make `directory` the top.
     if env::var_os("GIT_WORK_TREE").is_none() && worktree(directory).is_some() {
         git.env_remove("GIT_DIR");

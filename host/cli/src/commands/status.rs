@@ -234,13 +234,6 @@ fn conclude_access(
         ));
     }
     findings.conclude(global, command, &errors)?;
-    if findings.has_exposed_key_file() {
-        bail!(message!(
-            "{} may have access through another key file",
-            report.who,
-            help = "run the commands in the warning above"
-        ));
-    }
 
     let states = modules::count(report.states);
     let verdict = match command.format {

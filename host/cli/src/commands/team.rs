@@ -16,9 +16,7 @@ mod setup;
 use std::path::Path;
 
 use keyhost::KeyProviders;
-use keyhost::team::{
-    Access, KeySummary, MAXIMUM_SIZE, NewMember, Outcome, Retirement, Summary, TeamKey, Who,
-};
+use keyhost::team::{Access, KeySummary, MAXIMUM_SIZE, Outcome, Retirement, Summary, TeamKey, Who};
 use keyhost_config::Config;
 use keyhost_config::lookup::relative;
 use keyhost_secrets::message::{Message, message, shell_word};
@@ -60,7 +58,7 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
             if command.recovery {
                 return edit(&|key| key.add_recovery(&members));
             }
-            with_key(global, team, |key| add(global, key, &members))
+            edit(&|key| key.add(&members))
         }
         TeamCommand::Remove { names, revoked } => {
             let names: Vec<_> = identify(names)?.iter().map(Who::word).collect();
@@ -113,16 +111,6 @@ fn with_key(
 /// Key providers that bypass the agent, because an enclosing `exec` never reveals a team's secret.
 fn providers<'a>(global: &Global, config: &'a Config) -> KeyProviders<'a> {
     global.key_providers(config).with_agent(None)
-}
-
-fn add(global: &Global, key: &TeamKey<'_>, members: &[NewMember]) -> anyhow::Result<()> {
-    report(global, key, &key.add(members)?, "")?;
-
-    // If this key file was copied from another, the new members have that one's secret too.
-    for warning in key.exposed_files()? {
-        stderr::warning(&warning);
-    }
-    Ok(())
 }
 
 fn remove(

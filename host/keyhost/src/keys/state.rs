@@ -164,6 +164,9 @@ impl<'a> StateEncryption<'a> {
         {
             super::team::check_fallback_member(self.providers, provider)?;
         }
+        if let Some(provider) = self.target.methods[0].method.key_provider() {
+            super::team::branch::check_dropped_readers(self.providers, provider, &source.metadata)?;
+        }
 
         Ok(Rotated {
             sealed: self.seal_with_key(opened.plaintext, kind, new_key?, source)?,
@@ -336,7 +339,7 @@ impl<'a> StateEncryption<'a> {
             super::overridden::check(self.providers)?;
         }
         if let Some(provider) = method.key_provider() {
-            super::team::branch::check_removals(self.providers, provider)?;
+            super::team::branch::check_key_file(self.providers, provider)?;
         }
 
         method::new_key(method.keys(), self.providers).map_err(|cause| Error::NoKey {

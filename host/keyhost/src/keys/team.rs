@@ -96,10 +96,8 @@ pub(crate) struct Teams {
     attempts: Mutex<Attempts>,
     /// Whether data of a retired generation is decrypted. See [`KeyProviders::allow_retired`].
     pub(crate) allows_retired: bool,
-    /// The results of [`branch::check_removals`], so that Git runs once for many files.
-    outdated: Mutex<BTreeMap<Address, Option<branch::Outdated>>>,
-    /// The results of [`branch::nearer_file`], by module.
-    nearer: Mutex<BTreeMap<(Address, PathBuf), Option<branch::Outdated>>>,
+    /// The results of [`branch::check_key_file`], so that Git runs once for many files.
+    compared: Mutex<BTreeMap<Address, std::result::Result<(), Message>>>,
 }
 
 impl Teams {
@@ -270,6 +268,7 @@ impl TeamBlock {
             Error::Team(
                 cause @ (TeamError::Missing(_)
                 | TeamError::Conflict(_)
+                | TeamError::UnlistedReader(_)
                 | TeamError::RecoveryBlock { .. }),
             ) if self.needs_key_option => {
                 TeamError::OfOtherKey(self.address.clone(), Box::new(cause)).into()

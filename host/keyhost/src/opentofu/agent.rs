@@ -19,6 +19,7 @@ pub(super) mod readers;
 pub(super) mod relatives;
 pub(super) mod running;
 pub(super) mod secrets;
+pub(super) mod team_key;
 pub(super) mod watch;
 
 mod client;

@@ -138,10 +138,6 @@ pub struct TeamStatus {
     #[doc(hidden)]
     #[serde(rename = "key_versions")]
     pub member_versions: Vec<MemberVersion>,
-    /// Whether the state's configuration sets `strict`.
-    #[doc(hidden)]
-    #[serde(skip)]
-    pub is_strict: bool,
     #[serde(skip)]
     pub(super) path: PathBuf,
     #[serde(skip)]
@@ -355,7 +351,7 @@ impl Module<'_> {
 
         if let Some(team) = providers.blocks.team_behind(address) {
             let team = Team::load(providers, &team)?;
-            status.add_team(&team, providers.config.is_strict());
+            status.add_team(&team);
             status.problems.extend(team.changed_age_members(providers)?);
         }
         Ok(())
@@ -484,7 +480,7 @@ impl Status {
         }
     }
 
-    fn add_team(&mut self, team: &Team, is_strict: bool) {
+    fn add_team(&mut self, team: &Team) {
         let contents = &team.file.contents;
         let Some(reference) = self.readers.generation else {
             return;
@@ -511,7 +507,6 @@ impl Status {
                 .map(|member| member.address.to_string())
                 .collect(),
             member_versions: Vec::new(),
-            is_strict,
             path: canonical(&team.block.path),
             is_retired: contents
                 .generations

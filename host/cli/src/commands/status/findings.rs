@@ -35,8 +35,6 @@ pub(super) struct Findings {
     omissions: Vec<Message>,
     /// A warning for each key file whose secret is exposed in that way.
     exposed: BTreeMap<String, Message>,
-    /// Whether a configuration with `strict` uses an exposed key file.
-    refuses_exposure: bool,
 
     /// The key files that accept earlier generations, each with its advice.
     unretired: BTreeMap<String, Advice>,
@@ -96,7 +94,6 @@ impl Findings {
             return Ok(());
         };
 
-        self.refuses_exposure |= team.is_strict;
         self.exposed.entry(team.file.clone()).or_insert_with(|| {
             let file = files::in_shell(team.file.as_ref());
             message.help(format!(
@@ -106,10 +103,6 @@ impl Findings {
             ))
         });
         Ok(())
-    }
-
-    pub(super) fn has_exposed_key_file(&self) -> bool {
-        !self.exposed.is_empty()
     }
 
     /// Prints the closing notes, and fails if the command does. `errors` have been printed.
@@ -216,10 +209,17 @@ impl Findings {
             return Some(self.outdated.failure());
         }
 
-        if self.refuses_exposure {
+        if !self.exposed.is_empty() {
             return Some(message!(
-                "`strict` refuses a secret that is known outside its team",
+                "a secret is known outside its team",
                 help = "run the commands in the warning above"
+            ));
+        }
+
+        if !self.omissions.is_empty() {
+            return Some(message!(
+                "cannot check whether another key file shares a team's secret",
+                help = "repair or delete the files in the warning above, or make them readable"
             ));
         }
 

@@ -1,112 +1,156 @@
-//! Detects a checkout that would encrypt for people whom the default branch has shut out.
+//! Keeps a checkout from encrypting for people whom the default branch has shut out.
 //!
-//! Before a write, the checkout is compared with the remotes' default branches, as last fetched.
-//! It may lack one of two things:
+//! A branch that started before a member was removed still has the old key file, and the former
+//! member can decrypt whatever it writes. So before anything is encrypted, the checkout is compared
+//! with the remote's [default branch](DefaultBranch). It must not lack:
 //!
-//! - A *removal*. A branch that started before a member was removed still has the old key file, and
-//!   the former member can decrypt whatever it writes.
-//! - A *nearer file*. A module uses the nearest `keyhost.hcl` in or above its directory. If `prod/`
-//!   has got its own configuration or key file since, an old branch still uses the root's team key.
+//! - A *generation* of the key file, which is one version of the team's secret.
+//! - A commit that *replaces* or deletes the key file. If the checkout has all of that branch's
+//!   commits to the file, the difference is its own work, such as the recovery of a lost key file.
+//! - A *nearer file*, whatever the kind of key. A module uses the nearest `keyhost.hcl`, so if
+//!   `prod/` has got its own since, an old branch would still use the root's key. Here too, a
+//!   checkout that has the commit has deleted the file on purpose.
 //!
-//! | Function | Looks for | Called for |
-//! |---|---|---|
-//! | [`outdated`] | Both | A key that `tofu` requests, and a state that `rekey` is about to write |
-//! | [`check_removals`] | A removal | A state or plan that keyhost encrypts itself |
-//! | [`nearer_file`] | A nearer file | A module's state that `keyhost state` writes |
+//! A comparison that fails is a refusal too. If no default branch has the key file, this user's
+//! [copies](super::copies) of it can still show that the checkout's generation is retired.
 //!
-//! The default branch's files are not authenticated, so only `strict` turns the warning into an
-//! error. If they cannot be read, the checkout may well be current, so the write gets a warning
-//! even under `strict`.
-
-mod remote_versions;
+//! The other versions are not authenticated, so they can stop a write, but never supply a key.
 
 use std::collections::BTreeSet;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use keyhost_config::inputs::Inputs;
 use keyhost_config::lookup::{self, outside_caches, relative};
 use keyhost_config::paths::canonical;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::{Message, message, shell_word};
+use keyhost_secrets::message::{Explain, Message, message, shell_word};
 use keyhost_secrets::shown_text;
+use tempfile::NamedTempFile;
 
 use super::contents::Contents;
+use super::copies::KeptCopy;
+use super::error::{EXEMPT_FROM_FILTER, TeamError, for_key};
+use super::file::KeyFile;
 use super::{FILE_NAME, Team};
-use crate::error::{Result, failure, strictly};
-use crate::git;
+use crate::error::{Result, failure};
+use crate::git::default_branch::{DefaultBranch, Entry};
+use crate::git::worktree;
 use crate::keys::key_provider::KeyProviders;
-use remote_versions::parse_concatenated;
+use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::readers::Readers;
 
-/// What a checkout lacks.
-#[derive(Clone)]
-pub(crate) struct Outdated {
-    pub(crate) warning: Message,
-    /// `false` if the checkout may be current after all. `strict` then only warns.
-    pub(crate) is_certain: bool,
-}
+/// The outcome of a comparison. An error is the complete refusal.
+type Compared<T = ()> = std::result::Result<T, Message>;
 
-/// Warns or fails if the key file behind the provider at `address` lacks a removal. The result is
-/// cached, so that Git runs once for many files.
-pub(crate) fn check_removals(providers: &KeyProviders<'_>, address: &Address) -> Result<()> {
-    let outdated = providers
-        .teams
-        .outdated
-        .lock()
-        .entry(address.clone())
-        .or_insert_with(|| Checkout::of(providers, address)?.missing_removal())
-        .clone();
-    let Some(outdated) = outdated else {
-        return Ok(());
-    };
-    if outdated.is_certain && providers.config.is_strict() {
-        return Err(failure(strictly(outdated.warning)));
-    }
-
-    providers.user.warn_once(&outdated.warning);
-    Ok(())
-}
-
-/// What the checkout lacks for encrypting `module`, for the first of these providers that lacks
-/// anything. A certain result comes before an uncertain one, which `strict` would not refuse. It is
-/// not cached, because the user may fetch while an agent runs.
+/// The refusal to encrypt the data of `module` with these providers, if the checkout lacks anything.
+/// It is not cached, because the user may fetch while an agent runs.
 pub(crate) fn outdated(
     providers: &KeyProviders<'_>,
     addresses: &[Address],
     module: &Path,
-) -> Option<Outdated> {
-    addresses
+) -> Option<Message> {
+    let key_files: Vec<_> = addresses
         .iter()
-        .filter_map(|address| Checkout::of(providers, address)?.missing_change(module))
-        .min_by_key(|outdated| !outdated.is_certain)
+        .filter_map(|address| OwnKeyFile::of(providers, address))
+        .collect();
+    compare(&key_files, &nearer_paths(providers, module)).err()
 }
 
-/// Reports a nearer file that the checkout lacks for `module`. The result is cached, so that Git
-/// runs once for all files of a module.
-pub(crate) fn nearer_file(
+/// The part of [`outdated`] that depends on the module. keyhost's own encryption applies the rest,
+/// through [`check_key_file`].
+pub(crate) fn nearer_file(providers: &KeyProviders<'_>, module: &Path) -> Option<Message> {
+    compare(&[], &nearer_paths(providers, module)).err()
+}
+
+/// Fails if the key file behind the provider at `address` is outdated. The result is cached, so that
+/// Git runs once for many files.
+pub(crate) fn check_key_file(providers: &KeyProviders<'_>, address: &Address) -> Result<()> {
+    let mut results = providers.teams.compared.lock();
+    let result = results
+        .entry(address.clone())
+        .or_insert_with(|| compare(OwnKeyFile::of(providers, address).as_slice(), &[]));
+    result.clone().map_err(failure)
+}
+
+/// Fails if a state with the `stored` metadata has a reader whom the key file behind `address`
+/// lacks, although it has the same generation. That reader knows the secret, so a write would only
+/// hide their access. This happens after a `git revert` of the commit that added them.
+///
+/// A reader whom the default branch lists is a member in good standing, whom this checkout has not
+/// heard of yet.
+pub(crate) fn check_dropped_readers(
     providers: &KeyProviders<'_>,
     address: &Address,
-    module: &Path,
-) -> Option<Outdated> {
-    providers
-        .teams
-        .nearer
-        .lock()
-        .entry((address.clone(), module.to_owned()))
-        .or_insert_with(|| Checkout::of(providers, address)?.missing_nearer_file(module))
-        .clone()
+    stored: &StoredMetadata,
+) -> Result<()> {
+    let Some(own) = OwnKeyFile::of(providers, address) else {
+        return Ok(());
+    };
+    let stored = Readers::of(stored);
+    let mut listed = own.contents().readers();
+    if stored.unlisted(&listed).is_empty() {
+        return Ok(());
+    }
+
+    for theirs in own.related_versions().map_err(failure)? {
+        let readers = theirs.readers();
+        listed.recipients.extend(readers.recipients);
+        listed.recovery.extend(readers.recovery);
+        listed.team_providers.extend(readers.team_providers);
+    }
+    match stored.unlisted(&listed).into_iter().next() {
+        Some(reader) => Err(own
+            .team
+            .block
+            .name_in(TeamError::UnlistedReader(reader).into())),
+        None => Ok(()),
+    }
+}
+
+/// In the usual case, this starts three Git processes: for the branch, its files and the key file.
+fn compare(key_files: &[OwnKeyFile], nearer: &[PathBuf]) -> Compared {
+    let own_paths = key_files.iter().map(|own| &own.path);
+    let paths: Vec<&Path> = own_paths.chain(nearer).map(PathBuf::as_path).collect();
+
+    let mut published: Vec<PathBuf> = Vec::new();
+    for branch in default_branches(&paths)? {
+        let entries = branch.entries(&paths).map_err(cannot_compare)?;
+        for own in key_files.iter().filter(|own| branch.covers(&own.path)) {
+            own.compare(&branch, entries.iter().find(|entry| entry.path == own.path))?;
+        }
+        for entry in entries.iter().filter(|entry| nearer.contains(&entry.path)) {
+            check_nearer_file(&branch, entry)?;
+        }
+        published.extend(entries.into_iter().map(|entry| entry.path));
+    }
+
+    key_files
+        .iter()
+        .filter(|own| !published.contains(&own.path))
+        .try_for_each(OwnKeyFile::compare_with_copies)
+}
+
+/// A key file can be in another repository than the module, such as a submodule.
+fn default_branches(paths: &[&Path]) -> Compared<Vec<DefaultBranch>> {
+    let worktrees: BTreeSet<_> = paths.iter().filter_map(|path| worktree(path)).collect();
+    let mut branches = Vec::new();
+    for top in worktrees {
+        branches.extend(DefaultBranch::all(top).map_err(cannot_compare)?);
+    }
+    Ok(branches)
 }
 
 /// The checkout's version of a key file that encrypts.
-struct Checkout {
+struct OwnKeyFile {
     team: Arc<Team>,
-    /// The key file's canonical path.
+    /// The canonical path.
     path: PathBuf,
-    /// The directory of the configuration that uses the key file.
-    config_directory: PathBuf,
 }
 
-impl Checkout {
+impl OwnKeyFile {
     /// Returns `None` if there is nothing to compare, as when the provider uses no team key.
     fn of(providers: &KeyProviders<'_>, address: &Address) -> Option<Self> {
         let address = providers.blocks.team_behind(address)?;
@@ -123,220 +167,224 @@ impl Checkout {
         // A key file that cannot be loaded is reported when its key is requested.
         let team = Team::load(providers, &address).ok()?;
         let path = team.block.path.canonicalize().ok()?;
-        Some(Self {
-            team,
-            path,
-            config_directory: canonical(providers.config.directory()),
-        })
+        Some(Self { team, path })
     }
 
-    fn missing_change(&self, module: &Path) -> Option<Outdated> {
-        if self.is_current(module) {
-            return None;
+    fn contents(&self) -> &Contents {
+        &self.team.file.contents
+    }
+
+    /// `entry` is the branch's file at the same path, if it has one.
+    fn compare(&self, branch: &DefaultBranch, entry: Option<&Entry>) -> Compared {
+        if let Some(theirs) = self.related_version(branch, entry)? {
+            return self.check_generations(branch, &theirs);
         }
 
-        match self.missing_removal() {
-            Some(removal) if removal.is_certain => Some(removal),
-            // A nearer file says more than a failure to check for removals.
-            uncertain => self.missing_nearer_file(module).or(uncertain),
-        }
-    }
-
-    /// Settles the usual case with one Git process, because every plan waits for it. `false` only
-    /// means that the slower checks must run.
-    fn is_current(&self, module: &Path) -> bool {
-        // Git concatenates the files that exist, and the text is split at each key file's header.
-        // Text before the first header gives `None`, so the configurations come first. If no branch
-        // has any of the files, there are no parts, and the checkout is current. The last path
-        // selects the worktree.
-        let mut paths = self.nearer_configs(module);
-        paths.extend(self.nearer_key_files(module));
-        paths.push(self.path.clone());
-        let Some(text) = git::on_remote_branches(&paths, &git::DEFAULT_BRANCHES) else {
-            return false;
+        let change = if entry.is_some() {
+            "replaced"
+        } else {
+            "deleted"
         };
-
-        parse_concatenated(&text)
-            .into_iter()
-            .all(|version| version.is_some_and(|theirs| !self.excludes_members(&theirs)))
-    }
-
-    /// Reports a removal that the checkout lacks, or else a branch whose key file is unreadable.
-    fn missing_removal(&self) -> Option<Outdated> {
-        let own = &self.team.file.contents;
-        // An `Err` is a version that cannot be read. A branch that lacks the file has no item.
-        let versions = remote_versions::read_all(&self.path);
-        let names = versions
-            .iter()
-            .filter_map(|version| version.as_ref().ok())
-            .find_map(|theirs| names_removed_only_by(theirs, own));
-        let Some(names) = names else {
-            return versions
-                .into_iter()
-                .find_map(|version| version.err())
-                .map(cannot_check);
-        };
-
-        let mut warning = message!(
-            "the remote's default branch has removed {names}, but this checkout's {} has not",
+        let refusal = message!(
+            "the remote's default branch has {change} {}, but this checkout has not",
             self.team.block.name(),
-            cause = "the removed keys can decrypt what this checkout encrypts",
-            help = "merge that branch before you write a state; if you have already written one, run `keyhost rekey` after the merge"
+            cause = "the former members can decrypt what this checkout encrypts"
         );
-        if let Some(branch) = self.replacing_branch() {
-            let file = shell_word(&shown_text::path(&relative(&self.path)));
-            warning = warning.help(format!(
-                "to take only the key file, run `git checkout {branch} -- {file}`"
-            ));
-        }
-        Some(Outdated {
-            warning,
-            is_certain: true,
-        })
+        require_merged(branch, &self.path, refusal)
     }
 
-    /// A default branch whose key file has the removal, and can replace this one without the loss
-    /// of a generation.
-    fn replacing_branch(&self) -> Option<&'static str> {
-        let own = &self.team.file.contents;
-        let can_replace = |theirs: Contents| {
-            theirs.has(&own.current().reference) && names_removed_only_by(&theirs, own).is_some()
+    /// The contents of `entry`, unless it is a link or has no generation in common with this file.
+    fn related_version(
+        &self,
+        branch: &DefaultBranch,
+        entry: Option<&Entry>,
+    ) -> Compared<Option<Contents>> {
+        let Some(entry) = entry.filter(|entry| !entry.is_link) else {
+            return Ok(None);
         };
-        git::DEFAULT_BRANCHES
-            .into_iter()
-            .find(|branch| self.version_on(branch).is_some_and(can_replace))
+
+        let bytes = branch.read(entry).map_err(cannot_compare)?;
+        let theirs =
+            KeyFile::parse(&bytes, &branch.shown_object(&entry.path)).map_err(|error| {
+                // The error's own advice is for a file in the checkout.
+                let help = match error {
+                    TeamError::Conflict(_) => {
+                        "repair the file on that branch, then run `git fetch`"
+                    }
+                    _ => EXEMPT_FROM_FILTER,
+                };
+                cannot_compare(error.explain().without_help().help(help))
+            })?;
+        Ok(Some(theirs.contents).filter(|theirs| theirs.is_related_to(self.contents())))
     }
 
-    /// Finds a file with which a default branch gives `module` another key. One such branch is
-    /// enough, whatever the others have.
-    fn missing_nearer_file(&self, module: &Path) -> Option<Outdated> {
-        let is_other_key = |text: &str| {
-            parse_concatenated(text)
-                .iter()
-                .flatten()
-                .any(|theirs| self.excludes_members(theirs))
-        };
-        let key_files = self.nearer_key_files(module);
-        let other_key = key_files
-            .iter()
-            .find_map(|path| self.missing_file(path, is_other_key));
-        if other_key.is_some() {
-            return other_key;
+    fn related_versions(&self) -> Compared<Vec<Contents>> {
+        let mut versions = Vec::new();
+        for branch in default_branches(&[&self.path])? {
+            let entries = branch.entries(&[&self.path]).map_err(cannot_compare)?;
+            versions.extend(self.related_version(&branch, entries.first())?);
         }
-
-        // Any text that is not a valid key file is a configuration or an unreadable key file.
-        // Either may stand for the same key, so the result is uncertain.
-        let is_unknown = |text: &str| parse_concatenated(text).iter().any(Option::is_none);
-        let outdated = [self.nearer_configs(module), key_files]
-            .concat()
-            .iter()
-            .find_map(|path| self.missing_file(path, is_unknown))?;
-        Some(Outdated {
-            is_certain: false,
-            ..outdated
-        })
+        Ok(versions)
     }
 
-    /// Reports the absent file `path` if a default branch has a version whose text `matters`.
-    fn missing_file(&self, path: &Path, matters: impl Fn(&str) -> bool) -> Option<Outdated> {
-        let is_on = |branches: &[&str]| {
-            git::on_remote_branches(&[path.to_owned()], branches).is_some_and(|text| matters(&text))
-        };
-        // One Git process settles the usual case, in which no branch has the file.
-        if !is_on(&git::DEFAULT_BRANCHES) {
-            return None;
-        }
-
-        // A fork that has replaced the key file has nothing to do with the original's teams.
-        let applies = |branch| is_on(&[branch]) && !self.is_replaced_on(branch);
-        if !git::DEFAULT_BRANCHES.into_iter().any(applies) {
-            return None;
-        }
-
-        let is_certain = match git::was_committed(path) {
-            // The current branch has had the file, so it has deleted it on purpose.
-            Some(true) => return None,
-            Some(false) => true,
-            // The history is incomplete, as in a shallow clone, and may hide such a deletion.
-            None => false,
+    /// Even a generation that removes nobody counts, because it may replace a leaked secret.
+    fn check_generations(&self, branch: &DefaultBranch, theirs: &Contents) -> Compared {
+        let own = self.contents();
+        let mut generations = theirs.generations.iter();
+        let Some(missing) = generations.rfind(|generation| !own.has(&generation.reference)) else {
+            return Ok(());
         };
 
-        let warning = message!(
-            "the remote's default branch has {}, but this checkout has not",
-            shown_text::path(&relative(path)),
-            cause = format!(
-                "the members of {} can decrypt what this checkout encrypts there",
-                self.team.block.name()
+        let file = self.team.block.name();
+        let refusal = match names_removed_only_by(theirs, own) {
+            Some(names) => message!(
+                "the remote's default branch has removed {names}, but this checkout's {file} has not",
+                cause = "the removed keys can decrypt what this checkout encrypts"
             ),
-            help = "merge that branch before you write a state; if you have already written one, run `keyhost rekey --migrate-from parent` after the merge"
+            None => message!(
+                "the remote's default branch has a generation {} that this checkout's {file} lacks",
+                missing.reference.number,
+                cause = "this checkout would encrypt with a secret that the team has replaced"
+            ),
+        };
+        Err(refusal.help(self.update_advice(branch, theirs)))
+    }
+
+    /// The advice takes only the key file, because a hotfix must not merge unreleased changes.
+    fn update_advice(&self, branch: &DefaultBranch, theirs: &Contents) -> String {
+        let own = self.contents();
+        let removed = theirs.removals_since(own);
+        let known: BTreeSet<_> = theirs
+            .ids()
+            .chain(removed.iter().map(|(_, removal)| removal.id.clone()))
+            .collect();
+
+        let has_own_changes =
+            !theirs.has(&own.current().reference) || own.ids().any(|id| !known.contains(&id));
+        if !has_own_changes {
+            let file = shell_word(&shown_text::path(&relative(&self.path)));
+            return format!(
+                "take its key file with `git checkout {} -- {file}`",
+                branch.name
+            );
+        }
+
+        let object = shell_word(&branch.shown_object(&self.path));
+        let key = self.team.block.key_option();
+        let option = key.map(|key| format!(" --key {key}")).unwrap_or_default();
+        format!("merge its key file with `git show {object} | keyhost team merge -{option}`")
+    }
+
+    /// A copy that is merely newer does not count, because its change may have been discarded. But
+    /// `team retire` runs only after the states have moved.
+    fn compare_with_copies(&self) -> Compared {
+        let current = self.contents().current().reference;
+        let Some(copy) = KeptCopy::that_retired(&self.path, &current) else {
+            return Ok(());
+        };
+
+        let refusal = message!(
+            "you have retired generation {}, but this checkout's {} still encrypts with it",
+            current.number,
+            self.team.block.name(),
+            cause = "former members can decrypt what this checkout encrypts",
+            help = "take the newer generation from keyhost's copy with `keyhost team merge {}`",
+            copy.word()
         );
-        Some(Outdated {
-            warning,
-            is_certain,
-        })
-    }
-
-    /// Whether `theirs` is another team's key file, or has a removal that this one lacks.
-    fn excludes_members(&self, theirs: &Contents) -> bool {
-        let own = &self.team.file.contents;
-        !theirs.is_related_to(own) || names_removed_only_by(theirs, own).is_some()
-    }
-
-    /// Whether a branch has another team's key file in place of this one.
-    fn is_replaced_on(&self, branch: &str) -> bool {
-        self.version_on(branch)
-            .is_some_and(|theirs| !theirs.is_related_to(&self.team.file.contents))
-    }
-
-    fn version_on(&self, branch: &str) -> Option<Contents> {
-        remote_versions::read_from(branch, &self.path).ok()?
-    }
-
-    fn nearer_key_files(&self, module: &Path) -> Vec<PathBuf> {
-        nearer_paths(module, &self.path, FILE_NAME)
-    }
-
-    fn nearer_configs(&self, module: &Path) -> Vec<PathBuf> {
-        nearer_paths(module, &self.config_directory, lookup::FILE_NAME)
+        Err(for_key(refusal, self.team.block.key_option()))
     }
 }
 
-/// The absent files called `name` that would be nearer to the absolute directory `module` than the
-/// path `used`. The search starts above any `.terragrunt-cache` or `.terraform` directory.
-fn nearer_paths(module: &Path, used: &Path, name: &str) -> Vec<PathBuf> {
-    outside_caches(module)
-        .ancestors()
-        .take_while(|directory| !used.starts_with(directory))
-        .map(|directory| directory.join(name))
-        .filter(|path| !path.exists())
-        .collect()
-}
-
-fn cannot_check(cause: Message) -> Outdated {
-    let warning = message!(
-        "cannot check whether the remote's default branch has removed a member",
-        cause = cause
-    );
-    Outdated {
-        warning,
-        is_certain: false,
-    }
-}
-
-/// The names of the keys that `theirs` has removed, but `own` has not. Returns `None` if there are
-/// none, or if `theirs` is another team's file.
+/// The names of the keys that `theirs` has removed, but `own` has not, if there are any.
 fn names_removed_only_by(theirs: &Contents, own: &Contents) -> Option<String> {
     // Both branches may have removed the same key, each in a generation that the other lacks.
     let also_removed = own.removals_since(theirs);
-    let missing: BTreeSet<_> = theirs
+    let names: BTreeSet<_> = theirs
         .removals_since(own)
         .into_iter()
         .filter(|(_, removal)| also_removed.iter().all(|(_, other)| other.id != removal.id))
         .map(|(_, removal)| &*removal.name)
         .collect();
-    if missing.is_empty() || !theirs.is_related_to(own) {
-        return None;
+
+    (!names.is_empty()).then(|| shown_text::sanitize(&Vec::from_iter(names).join(", ")))
+}
+
+/// The files that would give the absolute directory `module` another key, but that are absent or do
+/// not encrypt in this checkout. The search starts above any `.terragrunt-cache` or `.terraform`.
+fn nearer_paths(providers: &KeyProviders<'_>, module: &Path) -> Vec<PathBuf> {
+    let module = outside_caches(module);
+    let top = worktree(&module);
+    let nearer_than = |used: &Path, name: &str| -> Vec<PathBuf> {
+        module
+            .ancestors()
+            .take_while(|directory| top.is_some_and(|top| directory.starts_with(top)))
+            .take_while(|directory| !used.starts_with(directory))
+            .map(|directory| directory.join(name))
+            .collect()
+    };
+
+    let config_directory = canonical(providers.config.directory());
+    let mut configs = nearer_than(&config_directory, lookup::FILE_NAME);
+    configs.retain(|path| !path.exists() || !encrypts(path));
+
+    // A module's own configuration may name a parent's key file, until it gets one beside it.
+    let key_file = providers
+        .blocks
+        .team_of(&TargetName::State)
+        .and_then(|address| OwnKeyFile::of(providers, &address));
+    let used = key_file.map_or(config_directory, |own| own.path);
+    let mut key_files = nearer_than(&used, FILE_NAME);
+    key_files.retain(|path| !path.exists());
+
+    [configs, key_files].concat()
+}
+
+fn check_nearer_file(branch: &DefaultBranch, entry: &Entry) -> Compared {
+    // A configuration may only declare components or states. A link's target is not followed.
+    if entry.path.ends_with(lookup::FILE_NAME) && !entry.is_link {
+        let bytes = branch.read(entry).map_err(cannot_compare)?;
+        if !stored_config_encrypts(&bytes) {
+            return Ok(());
+        }
     }
 
-    Some(shown_text::sanitize(&Vec::from_iter(missing).join(", ")))
+    let refusal = message!(
+        "the remote's default branch encrypts this module with {}, but this checkout does not",
+        shown_text::path(&relative(&entry.path)),
+        cause = "whoever has the key of this checkout could decrypt what it writes there"
+    );
+    require_merged(branch, &entry.path, refusal)
+}
+
+/// Whether a configuration has a `state` or `plan` block. One that cannot be parsed counts.
+fn encrypts(config: &Path) -> bool {
+    lookup::encryption_blocks(config, &Inputs::default())
+        .ok()
+        .is_none_or(|blocks| blocks.iter().any(|name| name == "state" || name == "plan"))
+}
+
+fn stored_config_encrypts(bytes: &[u8]) -> bool {
+    let copy = NamedTempFile::new().and_then(|mut file| file.write_all(bytes).map(|()| file));
+    copy.ok().is_none_or(|file| encrypts(file.path()))
+}
+
+/// Returns `refusal` with advice, if the branch has changed `path` in a commit that `HEAD` lacks.
+fn require_merged(branch: &DefaultBranch, path: &Path, refusal: Message) -> Compared {
+    if !branch.has_unmerged_change(path).map_err(cannot_compare)? {
+        return Ok(());
+    }
+
+    if branch.is_shallow() {
+        return Err(refusal
+            .cause("the clone is shallow, so keyhost cannot tell whether that is on purpose")
+            .help("run `git fetch --unshallow`"));
+    }
+    Err(refusal.help(format!("run `git merge {}`", branch.name)))
+}
+
+fn cannot_compare(cause: Message) -> Message {
+    message!(
+        "cannot check whether the remote's default branch has changed the key",
+        cause = cause
+    )
 }

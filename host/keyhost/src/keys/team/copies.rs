@@ -1,7 +1,8 @@
 //! Copies of the key files that this user's commands have written.
 //!
 //! Until it is committed, a key file has the only copy of a new secret. The copies are in the user's
-//! data directory, which outlives a clone. They serve only as advice: no key comes from them.
+//! data directory, which outlives a clone. No key comes from them: they serve as advice, and to
+//! recognize a retired generation.
 
 use std::fs::{self, DirBuilder};
 use std::io;
@@ -50,6 +51,14 @@ impl KeptCopy {
     /// The newest copy of the key file at `path`.
     pub(super) fn of_file(path: &Path) -> Option<Self> {
         Self::below(&directory_for(path)?).next()
+    }
+
+    /// The newest copy of the key file at `path` in which `generation` is retired.
+    pub(super) fn that_retired(path: &Path, generation: &GenerationRef) -> Option<Self> {
+        Self::below(&directory_for(path)?).find(|copy| {
+            let mut generations = copy.contents.generations.iter();
+            generations.any(|other| other.reference == *generation && other.is_retired)
+        })
     }
 
     /// The newest copy of any key file that has `generation`. An older one could lack a removal.

@@ -25,6 +25,7 @@ use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use super::Agent;
+use super::team_key::{check_key_file_unchanged, check_team_readers};
 use crate::error::{Error, Result, UnitError};
 use crate::keys::envelope::{Contents, Envelope, Kind};
 use crate::keys::key_provider::KeyProviders;
@@ -127,6 +128,7 @@ impl KeyProviders<'_> {
     ) -> Result<()> {
         let environment = Environment::current();
         let caller = Caller::started_by_tofu(&environment);
+        check_key_file_unchanged(self, address, &caller.command)?;
         // Only `init` copies states, so no other command needs its backends to be evaluated.
         let site = match caller.command.words()[..] {
             ["init", ..] => {
@@ -206,6 +208,8 @@ pub(crate) fn refuse_reader_changes(
     stored: &StoredMetadata,
     new: impl FnOnce() -> Result<StoredMetadata>,
 ) -> Result<()> {
+    check_team_readers(providers, address, &caller.command, stored)?;
+
     // Even a plain `init` writes, if the user accepts its offer to copy the local states.
     let source = site.and_then(|site| site.migration_source(&caller.command));
     let local_states = source

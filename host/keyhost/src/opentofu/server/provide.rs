@@ -40,6 +40,7 @@ use crate::opentofu::agent::protocol::{Call, Decryption, DecryptionKeys, HexKey,
 use crate::opentofu::agent::readers::{
     check_rekey, check_saved_plan, refuse_reader_changes, warn_about_readers,
 };
+use crate::opentofu::agent::team_key::check_key_file_unchanged;
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::state_resolution::caller::Caller;
 
@@ -129,6 +130,10 @@ impl KeyRequest<'_> {
         };
         if call.target != TargetName::State {
             return Ok(());
+        }
+
+        if !self.is_serving {
+            check_key_file_unchanged(providers, &address, &caller.command)?;
         }
 
         let new = || Ok(agent.encryption_key(session, &address)?.metadata);

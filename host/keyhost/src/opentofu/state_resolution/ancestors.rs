@@ -2,6 +2,7 @@
 
 use std::iter;
 use std::os::unix::process::parent_id;
+use std::time::Duration;
 
 use keyhost_secrets::process_table;
 use serde::{Deserialize, Serialize};
@@ -21,6 +22,25 @@ impl Process {
 
     pub(crate) fn is_running(self) -> bool {
         Self::with_id(self.id) == Some(self)
+    }
+
+    /// How long the process has run at least. Linux counts its start in clock ticks since the boot,
+    /// and rounds down.
+    #[cfg(not(target_os = "macos"))]
+    pub(crate) fn age(self) -> Option<Duration> {
+        use rustix::time::{ClockId, clock_gettime};
+
+        let ticks_per_second = rustix::param::clock_ticks_per_second();
+        let start = Duration::from_millis((self.start_time + 1) * 1000 / ticks_per_second);
+        let now = Duration::try_from(clock_gettime(ClockId::Boottime)).ok()?;
+        now.checked_sub(start)
+    }
+
+    /// How long the process has run. macOS counts its start in microseconds since the epoch.
+    #[cfg(target_os = "macos")]
+    pub(crate) fn age(self) -> Option<Duration> {
+        let start = std::time::UNIX_EPOCH + Duration::from_micros(self.start_time);
+        start.elapsed().ok()
     }
 }
 

@@ -71,10 +71,12 @@ impl TeamKey<'_> {
     /// key, in a new generation, because that key still unlocks earlier versions of the file.
     ///
     /// # Errors
-    /// If the file cannot be unlocked or written, a member is unusable, or a key that was removed
-    /// earlier comes with others and without a name.
+    /// If the file cannot be unlocked or written, another key file in the repository shares its
+    /// secret, a member is unusable, or a key that was removed earlier comes with others and without
+    /// a name.
     pub fn add(&self, members: &[NewMember]) -> Result<Outcome> {
         let outcome = self.edit(|draft| {
+            self.refuse_shared_secret(&draft.contents)?;
             refuse_removed_keys(&draft.contents, members)?;
             refuse_shared_names(&draft.contents, members)?;
             self.add_members(draft, members)?;

@@ -8,8 +8,10 @@
 //! generations. So a file is *exposed* if another has its current generation, and has or had a
 //! member that the first file lacks. The files are not authenticated, because this user need not be
 //! a member of both.
+//!
+//! `team add` refuses to expose a file, and `status --check` fails for one that is exposed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
 
 use keyhost_secrets::message::{Message, message, shell_word};
@@ -20,6 +22,7 @@ use crate::error::Result;
 use crate::git;
 use crate::keys::key_provider::provider::NO_SERVICE;
 use crate::keys::team::contents::Contents;
+use crate::keys::team::error::refused;
 use crate::keys::team::file::KeyFile;
 use crate::keys::team::member::{Holder, Member};
 use crate::opentofu::status::TeamStatus;
@@ -67,6 +70,39 @@ impl Exposures {
 }
 
 impl TeamKey<'_> {
+    /// Fails if a new member of this file could read states of another: the two have a generation in
+    /// common that either still accepts. A rotation does not help, because a key file holds its
+    /// earlier secrets.
+    pub(super) fn refuse_shared_secret(&self, own: &Contents) -> Result<()> {
+        let name = self.block.name();
+        let path = canonical(self.path());
+        let top = top_of(&canonical(self.providers.config.directory()));
+
+        let mut omission = None;
+        let files = read_all(&top, &HashSet::new(), |found| omission = Some(found));
+        let copy = files
+            .iter()
+            .find(|(other_path, other)| *other_path != path && shares_accepted_secret(own, other));
+
+        if let Some((other, _)) = copy {
+            return Err(refused(message!(
+                "{name} shares a secret with {}",
+                shown(other),
+                cause = "a new member of either file could decrypt the states of both",
+                help = "remove the copy from the repository; a block that only reads remote states can name the original",
+                help = "if the copy encrypts states, run `keyhost team init` in its place with its members' keys, then `keyhost rekey --recovery-identity FILE` with your private key"
+            )));
+        }
+        match omission {
+            Some(cause) => Err(refused(message!(
+                "cannot check whether another key file shares the secret of {name}",
+                cause = cause,
+                help = "repair or delete those files, or make them readable"
+            ))),
+            None => Ok(()),
+        }
+    }
+
     /// A warning for each other key file whose current secret this file gives to more members.
     ///
     /// # Errors
@@ -105,6 +141,16 @@ impl TeamKey<'_> {
             own.name
         ))
     }
+}
+
+fn shares_accepted_secret(own: &Contents, other: &Contents) -> bool {
+    own.generations.iter().any(|generation| {
+        other
+            .position(&generation.reference)
+            .is_some_and(|position| {
+                !generation.is_retired || !other.generations[position].is_retired
+            })
+    })
 }
 
 /// Describes how the `others` reveal the current secret of the key file at `path`, if they do.

@@ -28,7 +28,7 @@ use keyhost_secrets::message::{Message, message};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::selection::{self, BAO_NAMESPACE, plain_variables};
 use crate::keys::overridden::replaced_attribute;
-use crate::keys::team::branch::{self, Outdated};
+use crate::keys::team::branch;
 use crate::opentofu::agent::difference::{Comparison, SharedVariable, Tofu, effective};
 use crate::opentofu::runner::alias::is_same_key;
 use crate::opentofu::state_resolution::passed_over::PassedOver;
@@ -71,8 +71,6 @@ pub(super) enum DoubtKind {
     Override,
     /// The checkout lacks a removal or a nearer key file that the remote's default branch has.
     OutdatedBranch,
-    /// Like `OutdatedBranch`, but Git cannot tell, or the branch only has a nearer configuration.
-    PossiblyOutdatedBranch,
     /// A rewrite has an explicit value for an opaque block, which may be another environment's.
     ExplicitOpaqueValue,
     /// A recovery gives one value to several states, which may have had their own.
@@ -213,22 +211,13 @@ impl Doubts {
     }
 
     /// Compares the team key file with that of the remote's default branch. This runs Git, so it is
-    /// only for commands that would show the warning.
+    /// only for commands that may encrypt.
     pub(super) fn add_branch(&mut self, providers: &KeyProviders<'_>, addresses: &[Address]) {
         self.add_outdated(branch::outdated(providers, addresses, &self.module));
     }
 
-    pub(super) fn add_outdated(&mut self, outdated: Option<Outdated>) {
-        let Some(outdated) = outdated else {
-            return;
-        };
-
-        let kind = if outdated.is_certain {
-            DoubtKind::OutdatedBranch
-        } else {
-            DoubtKind::PossiblyOutdatedBranch
-        };
-        self.add_warning(kind, Some(outdated.warning));
+    pub(super) fn add_outdated(&mut self, refusal: Option<Message>) {
+        self.add_warning(DoubtKind::OutdatedBranch, refusal);
     }
 
     fn opaque_warning(&self, cause: &Message, block: &Address) -> Message {

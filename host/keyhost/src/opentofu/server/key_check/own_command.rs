@@ -202,11 +202,8 @@ impl KeyProviders<'_> {
             doubts.add_inputs(&comparison, tofu, &addresses);
         }
         doubts.add_rewrite(&comparison, tofu, &addresses, selecting_variables);
-        // This looks only for a nearer key file or configuration on the remote's default branch.
-        // Unlike `branch::outdated`, it runs Git once for all files of a module.
-        for address in &addresses {
-            doubts.add_outdated(branch::nearer_file(self, address, module));
-        }
+        // The key file itself is compared when the file is encrypted.
+        doubts.add_outdated(branch::nearer_file(self, module));
         doubts
     }
 

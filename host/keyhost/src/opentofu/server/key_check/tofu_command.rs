@@ -182,7 +182,7 @@ impl CommandCheck<'_> {
             Tofu::typed(&unit.site.working, line)
         };
 
-        let doubts = self.doubts(&comparison, tofu, backend, command.action);
+        let doubts = self.doubts(&comparison, tofu, backend, command);
         let warnings = Case::new(doubts, command)
             .with_plan(|| proof::of_plan(providers, tofu, self.addresses))
             .decide(prove)?;
@@ -198,7 +198,7 @@ impl CommandCheck<'_> {
         comparison: &Comparison<'_>,
         tofu: Tofu<'_>,
         backend: &Backend,
-        action: Action,
+        command: Command,
     ) -> Doubts {
         let Self { agent, unit, .. } = *self;
         let providers = comparison.providers;
@@ -210,9 +210,11 @@ impl CommandCheck<'_> {
         doubts.add_warning(DoubtKind::OtherLocation, mismatch);
 
         if !self.is_run_by_keyhost {
-            // The Git checkout may lack a team member's removal. Asking Git takes time, and a
-            // command that only opens the state would not show the warning.
-            if action != Action::Opens {
+            // The Git checkout may lack a team member's removal. Asking Git takes time.
+            if command.action == Action::Writes
+                || command.creates_workspace
+                || command.creates_missing_state
+            {
                 doubts.add_branch(providers, self.addresses);
             }
             // With `-lock=false`, `tofu` decrypts a local state again before it saves it, and may

@@ -73,6 +73,8 @@ enum Verdict {
 /// the error names the one that is declared first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Ground {
+    /// The checkout lacks a change of the default branch.
+    Branch,
     /// The saved plan belongs to another backend.
     Location,
     /// The saved plan has other readers.
@@ -160,8 +162,10 @@ fn verdict(
         DoubtKind::UnkeptKey => facts.warn(),
 
         // The checkout lacks a change such as a member's removal, which no state can excuse.
-        DoubtKind::OutdatedBranch => facts.warn_or_refuse(),
-        DoubtKind::PossiblyOutdatedBranch => facts.warn(),
+        DoubtKind::OutdatedBranch if facts.writes() || facts.creates_state() => {
+            Refuse(Ground::Branch)
+        }
+        DoubtKind::OutdatedBranch => Allow,
     }
 }
 
@@ -353,7 +357,7 @@ impl Case {
         let message = self.doubts.summary().causes(causes);
 
         UnitError::DifferentInputs(match ground {
-            Ground::Location => doubt.warning.clone(),
+            Ground::Branch | Ground::Location => doubt.warning.clone(),
             Ground::Plan => message.causes(&self.plan.cause),
             Ground::Export => message.cause("the migration could use the wrong key"),
             Ground::State => message.causes(state.cause),
