@@ -166,8 +166,6 @@ impl Module<'_> {
 
         self.review_rekey(workspace, &unit, providers, &mut status)?;
 
-        status.unguarded = Unguarded::of_unit(self.runner.agent(), &unit);
-
         let decision = providers.decide(&TargetName::State)?;
         if let Some(team) = &decision.team {
             self.review_team(providers, team, &mut status)?;
@@ -175,6 +173,7 @@ impl Module<'_> {
 
         if !self.runner.encryption.is_drill {
             self.review_fallbacks(&unit, providers, &mut status);
+            status.unguarded = Unguarded::of_unit(self.runner.agent(), &unit);
         }
         Ok(status)
     }

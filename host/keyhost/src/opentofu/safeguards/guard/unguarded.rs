@@ -143,6 +143,8 @@ pub fn missing_after_command(agent: &Agent) -> Vec<PathBuf> {
     let activity = agent.journal.activity.lock().clone();
     activity
         .into_values()
+        // A request that failed has stopped `tofu` before the write.
+        .filter(|activity| activity.errors.is_empty())
         .filter_map(|activity| missing_after_write(agent, &activity.written?))
         .collect()
 }
