@@ -40,6 +40,13 @@ impl LogSink for ThreadLog {
         LOG.with_borrow_mut(|log| log.push(raw.to_owned()));
     }
 
+    /// The host writes this line, so the checks do not count it as the component's output.
+    fn request(&self, component: &str, line: &str) {
+        if let Some(copy) = &self.copy {
+            copy.request(component, line);
+        }
+    }
+
     fn crash(&self, _: &str, crash: &Crash) {
         self.crashes.record(crash);
     }

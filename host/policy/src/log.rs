@@ -55,6 +55,11 @@ pub trait LogSink: Send + Sync {
         self.record(component, level, raw);
     }
 
+    /// Records the host's description of a component's HTTP request and its status.
+    fn request(&self, component: &str, line: &str) {
+        self.record(component, Level::Debug, line);
+    }
+
     /// Records a call that trapped.
     #[doc(hidden)]
     fn crash(&self, _component: &str, _crash: &Crash) {}

@@ -4,16 +4,18 @@
 mod error;
 mod outage;
 pub(crate) mod proxy;
+mod request_log;
 mod transport;
 
 use std::future::ready;
-use std::sync::Arc;
+use std::pin::Pin;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONTENT_LENGTH};
 use http::uri::Scheme;
-use http::{HeaderMap, HeaderName, Request, Response};
+use http::{HeaderMap, HeaderName, Request, Response, StatusCode};
 use http_body_util::{BodyExt, Full};
 use keyhost_policy::log::{Level, LogSink};
 use keyhost_secrets::message::Explain;
@@ -28,6 +30,7 @@ use wasmtime_wasi_http::{
 use crate::observer::Observer;
 use crate::sandbox::{Connectivity, Sandbox};
 use error::RequestError;
+use request_log::LoggedRequest;
 use transport::Transport;
 
 /// The maximum size of the headers of a request or response, in bytes.
@@ -58,6 +61,7 @@ struct Hooks {
     /// No limit counts the host's warnings, so a call gets only one about its headers.
     has_refused_header: bool,
     credentials: Vec<Secret>,
+    requests: Vec<LoggedRequest>,
     /// The time until the call's deadline.
     remaining_time: Duration,
 }
@@ -79,6 +83,7 @@ impl Network {
             sent: 0,
             has_refused_header: false,
             credentials: Vec::new(),
+            requests: Vec::new(),
             remaining_time: Duration::ZERO,
         };
         Self { context, hooks }
@@ -87,6 +92,11 @@ impl Network {
     /// The credentials in the `Authorization` headers of the requests so far.
     pub(crate) fn credentials(&self) -> &[Secret] {
         &self.hooks.credentials
+    }
+
+    /// Takes the requests that have not been logged yet.
+    pub(crate) fn take_requests(&mut self) -> Vec<LoggedRequest> {
+        std::mem::take(&mut self.hooks.requests)
     }
 
     /// Returns the `wasi:http` view. Requests made through it time out after `remaining_time`.
@@ -138,31 +148,64 @@ impl WasiHttpHooks for Hooks {
         _: Option<RequestOptions>,
         _: Box<dyn Future<Output = Result<(), Error>> + Send>,
     ) -> Box<dyn Future<Output = Result<Delivered, Error>> + Send> {
+        let status = self.log_request(&request);
+        let response = self.start(request);
+        Box::new(async move {
+            let response = response.await?;
+            status.get_or_init(|| response.status());
+            Ok(deliver(response))
+        })
+    }
+}
+
+type PendingResponse = Pin<Box<dyn Future<Output = Result<Response<Vec<u8>>, Error>> + Send>>;
+
+impl Hooks {
+    /// Returns the place for the request's status. A withheld request is never meant to be sent, and
+    /// those beyond the limit have a warning.
+    fn log_request(&mut self, request: &Request<WasiBody>) -> Arc<OnceLock<StatusCode>> {
+        let Client {
+            transport,
+            observer,
+            ..
+        } = &*self.client;
+        let status = Arc::default();
+        if self.sent < MAXIMUM_REQUESTS && !matches!(transport, Transport::Withheld(_)) {
+            self.requests.push(LoggedRequest {
+                method: request.method().clone(),
+                url: request.uri().clone(),
+                status: Arc::clone(&status),
+                is_simulated: matches!(transport, Transport::Simulated(_))
+                    || observer.as_deref().is_some_and(Observer::is_down),
+            });
+        }
+        status
+    }
+
+    fn start(&mut self, request: Request<WasiBody>) -> PendingResponse {
         self.sent = self.sent.saturating_add(1);
         let remembered = self.remember_credentials(request.headers());
         let client = Arc::clone(&self.client);
 
         if let Some(outage) = client.observer.as_deref().and_then(Observer::outage) {
-            return Box::new(ready(outage::response(outage).map(deliver)));
+            return Box::pin(ready(outage::response(outage)));
         }
         if self.sent > MAXIMUM_REQUESTS {
             // No limit counts the host's warnings, so give this one only once.
             if self.sent == MAXIMUM_REQUESTS + 1 {
                 client.warn(&RequestError::TooMany);
             }
-            return Box::new(ready(Err(RequestError::TooMany.into())));
+            return Box::pin(ready(Err(RequestError::TooMany.into())));
         }
         if let Err(error) = remembered {
             client.warn(&error);
-            return Box::new(ready(Err(error.into())));
+            return Box::pin(ready(Err(error.into())));
         }
 
         let deadline = Instant::now() + self.remaining_time;
-        Box::new(async move { client.respond(request, deadline).await.map(deliver) })
+        Box::pin(async move { client.respond(request, deadline).await })
     }
-}
 
-impl Hooks {
     fn remember_credentials(&mut self, headers: &HeaderMap) -> Result<(), RequestError> {
         for header in headers.get_all(AUTHORIZATION) {
             let Some(credential) = authorization::credential(header.as_bytes()) else {
@@ -315,6 +358,7 @@ mod tests {
             sent: 0,
             has_refused_header: false,
             credentials: Vec::new(),
+            requests: Vec::new(),
             remaining_time: Duration::from_secs(600),
         }
     }
