@@ -7,7 +7,6 @@ set -euo pipefail
 . "$(dirname "$0")/components.sh"
 
 arguments=(--format markdown)
-[ "${STRICT:-true}" = true ] && arguments+=(--strict)
 [ -n "${CASES:-}" ] && arguments+=(--cases "$CASES")
 [ -n "${AGAINST:-}" ] && arguments+=("--against=$AGAINST")
 [ -n "${CACHE:-}" ] && arguments+=(--cache-dir "$CACHE")

@@ -15,9 +15,6 @@ inputs:
     description: Any of the grants secrets, choose_keys and network, separated by commas, spaces or lines. A pinned component has those of its block instead
   mock:
     description: The URL of a loopback server for components that make HTTP requests
-  strict:
-    description: Whether warnings fail, too
-    default: "true"
   cache:
     description: Whether a pull request keeps its compiled components between runs. Forks and other events never use the cache
     default: "true"
@@ -69,4 +66,3 @@ runs:
         GRANTS: ${{ inputs.grants }}
         MOCK: ${{ inputs.mock }}
         CACHE: ${{ steps.cache.outputs.directory }}
-        STRICT: ${{ inputs.strict }}

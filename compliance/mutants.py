@@ -96,7 +96,7 @@ def build(keyhost: Path, directory: Path, component: Path) -> str | None:
 
 def test(keyhost: Path, component: Path, cases: Path, options: list[str]) -> list[str]:
     """Returns the checks that failed."""
-    command = [str(keyhost), "compliance", str(component), "--strict", "--format", "json"]
+    command = [str(keyhost), "compliance", str(component), "--format", "json"]
     command += ["--cases", str(cases), "--cache-dir", str(WORK / "cache")]
     command += options
     try:

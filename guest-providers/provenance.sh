@@ -50,6 +50,6 @@ else
     for name; do
         # These need a server, or cloud credentials that only the bundled files may use.
         case $name in openbao-* | azure_vault.* | gcp_kms.*) continue ;; esac
-        target/debug/keyhost compliance --strict "$built/$name" --cases "guest-providers/${name%.wasm}/${name%.wasm}.compliance.toml"
+        target/debug/keyhost compliance "$built/$name" --cases "guest-providers/${name%.wasm}/${name%.wasm}.compliance.toml"
     done
 fi

@@ -22,7 +22,7 @@ const MAXIMUM_EXAMPLES: usize = 256;
 #[serde(deny_unknown_fields)]
 #[schemars(title = "Cases")]
 pub struct CaseFile {
-    /// The version of this format: 1 or 2. Version 2 must declare what version 1 only gets notes about.
+    /// The version of this format: 1 or 2, which mean the same.
     pub(crate) version: u32,
     /// Keys that references resolve to, by address such as
     /// `key_provider.test.a`.
@@ -55,6 +55,9 @@ pub struct CaseFile {
     #[serde(default, rename = "example", deserialize_with = "located_examples")]
     #[schemars(with = "Vec<Example>")]
     pub(crate) examples: Vec<Example>,
+    /// Whether the suite wrote these cases itself, for a pinned component without a case file.
+    #[serde(skip)]
+    pub(crate) is_made_up: bool,
 }
 
 /// A whole `key_provider "ID" "name" { … }`, `credentials_helper "ID" { … }` or
@@ -104,6 +107,16 @@ pub(crate) struct MetadataCase {
     #[serde(default, deserialize_with = "hexadecimal")]
     #[schemars(with = "Option<String>")]
     pub(crate) decryption_key: Option<Vec<u8>>,
+    /// Whether the service has rotated its key since this metadata was written. Needs
+    /// `decryption_key`.
+    #[serde(default)]
+    pub(crate) older_version: bool,
+}
+
+impl MetadataCase {
+    pub(crate) fn has_known_key(&self) -> bool {
+        self.valid && self.decryption_key.is_some()
+    }
 }
 
 /// The expected behavior of a key provider.
@@ -114,7 +127,10 @@ pub(crate) struct ProvideCase {
     #[serde(default)]
     pub(crate) attributes: BTreeMap<String, Value>,
     /// The length of both keys in bytes.
-    pub(crate) key_length: usize,
+    // A case file must state it. Only the suite's own block has none.
+    #[serde(deserialize_with = "Option::deserialize")]
+    #[schemars(with = "usize")]
+    pub(crate) key_length: Option<usize>,
     /// The expected encryption key in hexadecimal, for a deterministic provider.
     #[serde(default, deserialize_with = "hexadecimal")]
     #[schemars(with = "Option<String>")]
@@ -277,6 +293,10 @@ pub(crate) struct Declared {
     no_effect: BTreeSet<String>,
     /// Fields of a KMS's wrap response that must keep the length and prefix of the example.
     fixed_format: BTreeSet<String>,
+    /// Passphrases on which the key depends without keyhost's PBKDF2 or Argon2id at a sufficient cost.
+    no_host_kdf: BTreeSet<String>,
+    /// The service of a key provider cannot rotate its key, so no case has an older version.
+    pub(crate) no_versions: bool,
     /// The service cannot revoke a lease, so `close` sends it no request.
     pub(crate) no_revocation: bool,
     /// Where the service says for how long it has granted a lease.
@@ -312,15 +332,17 @@ pub(crate) enum Declaration {
     SameEffect,
     NoEffect,
     FixedFormat,
+    NoHostKdf,
 }
 
 impl Declaration {
     /// The lists that hold names of attributes.
-    pub(crate) const OF_ATTRIBUTES: [Self; 4] = [
+    pub(crate) const OF_ATTRIBUTES: [Self; 5] = [
         Self::SelectsKey,
         Self::SingleValue,
         Self::SameEffect,
         Self::NoEffect,
+        Self::NoHostKdf,
     ];
 
     /// The name of the list in a case file.
@@ -331,6 +353,7 @@ impl Declaration {
             Self::SameEffect => "same_effect",
             Self::NoEffect => "no_effect",
             Self::FixedFormat => "fixed_format",
+            Self::NoHostKdf => "no_host_kdf",
         }
     }
 }
@@ -343,6 +366,7 @@ impl Declared {
             Declaration::SameEffect => &self.same_effect,
             Declaration::NoEffect => &self.no_effect,
             Declaration::FixedFormat => &self.fixed_format,
+            Declaration::NoHostKdf => &self.no_host_kdf,
         }
     }
 }
@@ -361,6 +385,10 @@ mod tests {
             (
                 "version = 1\n[keys.a]\nencryption_key = \"xyz\"",
                 "f:3:18: a key must be hexadecimal",
+            ),
+            (
+                "version = 2\n[provide]",
+                "f:2:1: missing field `key_length`",
             ),
             ("version = ", "f:1:11: "),
         ] {

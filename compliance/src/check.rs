@@ -15,13 +15,10 @@ pub struct Check {
     pub id: &'static str,
     /// The requirement that the check tests, as shown to users. It may include the reason.
     pub demand: &'static str,
-    /// Whether a finding is a failure rather than a warning.
-    pub fails: bool,
     /// The kind of plugin that the check applies to, or `None` for all kinds.
     pub kind: Option<PluginKind>,
     pub(crate) run: fn(&Context<'_>) -> CheckResult,
     pub(crate) requirement: Option<Requirement>,
-    pub(crate) gap: Option<Gap>,
     /// Whether it also runs if the descriptor is invalid.
     pub(crate) tests_descriptor: bool,
     /// Whether its summary describes how a new key is made.
@@ -35,16 +32,9 @@ pub struct Check {
 pub(crate) enum Requirement {
     Network,
     Kms,
+    /// The component can read secrets or choose its keys, so the host cannot vouch for its key.
+    OwnKeys,
     EarlierRelease,
-}
-
-/// A finding that may show a gap in the case file, rather than a fault in the component.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Gap {
-    /// A case is missing, without which the rest of the suite still runs.
-    MissingCase,
-    /// An attribute has no effect in these cases.
-    UnshownEffect,
 }
 
 /// A check's findings and a summary of what it tested, or the reason why it was skipped.
@@ -108,7 +98,7 @@ pub(crate) fn completed(
 }
 
 impl Check {
-    /// Creates a check that applies to all kinds, and whose findings fail a component.
+    /// Creates a check that applies to all kinds.
     pub(crate) const fn new(
         id: &'static str,
         demand: &'static str,
@@ -117,11 +107,9 @@ impl Check {
         Self {
             id,
             demand,
-            fails: true,
             kind: None,
             run,
             requirement: None,
-            gap: None,
             tests_descriptor: false,
             shows_recipe: false,
             tests_component: true,
@@ -134,19 +122,8 @@ impl Check {
         self
     }
 
-    /// Reports the check's findings as warnings instead of failures.
-    pub(crate) const fn warns(mut self) -> Self {
-        self.fails = false;
-        self
-    }
-
     pub(crate) const fn requires(mut self, requirement: Requirement) -> Self {
         self.requirement = Some(requirement);
-        self
-    }
-
-    pub(crate) const fn finds_gap(mut self, gap: Gap) -> Self {
-        self.gap = Some(gap);
         self
     }
 
@@ -191,8 +168,6 @@ pub enum Outcome {
     Passed(String),
     /// There are findings that fail the component.
     Failed(Vec<Finding>),
-    /// There are findings that are only warnings.
-    Warned(Vec<Finding>),
     /// The check applies, but could not run. The string says why.
     Skipped(String),
     /// The check had nothing to test. The string says why.

@@ -6,7 +6,7 @@
 //! returns a [`Skip`], so that `?` skips the check with that reason.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use keyhost_config::syntax::Syntax;
@@ -43,9 +43,8 @@ pub(crate) struct Context<'a> {
     pub(crate) previous: Option<&'a Previous<'a>>,
     /// `None` if the component has no case file.
     cases: Option<&'a CaseFile>,
-    /// The case file's `[declared]` section, which lists deliberate behaviour that looks like a
-    /// mistake. `None` unless the file has version 2. The harness may also clear it.
-    pub(crate) declared: Option<&'a Declared>,
+    /// Whether the case file is an operator's, which may lack cases.
+    pub(crate) allows_gaps: bool,
     pub(crate) examples: &'a [Example],
     /// Observes and varies the component's HTTP traffic.
     pub(crate) service: Arc<Service>,
@@ -103,9 +102,7 @@ impl<'a> Context<'a> {
             options,
             previous: None,
             cases,
-            declared: cases
-                .filter(|cases| cases.version >= 2)
-                .map(|cases| &cases.declared),
+            allows_gaps: false,
             examples: cases.map_or(&[], |cases| &cases.examples),
             service: Arc::clone(&subject.service),
             probe: Probe::new(subject, cases, options.seed, options.time),
@@ -134,14 +131,26 @@ impl<'a> Context<'a> {
         std::mem::take(&mut self.notes.lock())
     }
 
-    pub(crate) fn declared(&self) -> Option<&'a Declared> {
-        self.declared
+    /// The case file's `[declared]` section, which lists deliberate behaviour that looks like a
+    /// mistake.
+    pub(crate) fn declared(&self) -> &'a Declared {
+        static NOTHING: LazyLock<Declared> = LazyLock::new(Declared::default);
+        self.cases.map_or(&NOTHING, |cases| &cases.declared)
     }
 
-    /// Whether a list of `[declared]`, such as `selects_key`, has this name.
+    /// Whether a list of `[declared]`, such as `selects_key`, has this name, and may have it.
     pub(crate) fn declares(&self, declaration: Declaration, name: &str) -> bool {
-        self.declared
-            .is_some_and(|declared| declared.list(declaration).contains(name))
+        self.declared().list(declaration).contains(name) && self.may_declare(declaration, name)
+    }
+
+    /// An attribute that selects the key must have an effect, so `no_effect` cannot excuse it.
+    pub(crate) fn may_declare(&self, declaration: Declaration, name: &str) -> bool {
+        declaration != Declaration::NoEffect || !self.declares(Declaration::SelectsKey, name)
+    }
+
+    /// Whether the case file is an operator's that declares nothing, such as one with a single block.
+    pub(crate) fn has_minimal_cases(&self) -> bool {
+        self.allows_gaps && *self.declared() == Declared::default()
     }
 
     /// Whether the timeout has passed. Long checks test this between calls.

@@ -5,9 +5,6 @@ use serde::Serialize;
 
 use crate::untrusted::{MAXIMUM_TEXT_LENGTH, shown, truncate};
 
-/// The actual result of the check during which the suite's time limit passed.
-pub(crate) const TIMEOUT: &str = "a timeout";
-
 /// A problem that a check found.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Finding {

@@ -1,11 +1,11 @@
 //! Loads a `.wasm` file into keyhost's sandbox, and runs the suite on it.
 
 mod configured_blocks;
+mod made_up_cases;
 mod pinned;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use keyhost::unit::Evaluated;
 use keyhost_config::components::ComponentConfig;
@@ -21,7 +21,7 @@ use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::{file, shown_text};
 
-use crate::case::{CaseFile, Declared};
+use crate::case::CaseFile;
 use crate::check::{Check, Judgement, Note, Outcome};
 use crate::context::{Context, Options, Previous};
 use crate::finding::limit_advice;
@@ -43,7 +43,7 @@ const MAXIMUM_CASES_SIZE: usize = 1 << 20;
 /// use keyhost_compliance::Harness;
 ///
 /// # fn main() -> Result<(), keyhost_compliance::HarnessError> {
-/// // Reads `acme.compliance.toml`, and fails on warnings too.
+/// // Reads `acme.compliance.toml`.
 /// Harness::new()?.against("released/acme.wasm").test("acme.wasm").assert_passed();
 /// # Ok(())
 /// # }
@@ -123,8 +123,8 @@ impl Harness {
         Ok(self)
     }
 
-    /// For a case file that is not the author's: a missing case, or a missing `[declared]`, leads
-    /// to notes instead of failures.
+    /// For an operator's case file: a missing case leads to a note instead of a failure. So does
+    /// an attribute that selects the key, if the file declares nothing.
     #[doc(hidden)]
     #[must_use]
     pub fn allowing_gaps(mut self, allows_gaps: bool) -> Self {
@@ -204,7 +204,10 @@ impl Harness {
         report.cases_sha256 = cases.as_ref().map(|cases| cases.digest.to_string());
 
         let cases = self.parse_cases(cases)?;
-        let release = self.load(path, pin, cases, &self.grants, &self.limits())?;
+        let mut release = self.load(path, pin, cases, &self.grants, &self.limits())?;
+        if release.cases.is_none() && self.allows_gaps {
+            release.cases = made_up_cases::write(&release.component, self.options);
+        }
         self.describe_component(&release.component, report);
 
         let previous = self.load_previous(&release)?;
@@ -238,18 +241,12 @@ impl Harness {
         });
         let mut context = release.context(self.options);
         context.previous = previous.as_ref();
-        if self.allows_gaps && context.declared == Some(&Declared::default()) {
-            context.declared = None;
-        }
+        context.allows_gaps = self.allows_gaps;
 
         let (judgements, notes) = runner::run(&context, &self.checks);
 
         report.crash = first_crash(&release.component, &report.component, &judgements);
         report.result = Ok(judgements);
-        if self.allows_gaps {
-            let ignores_required = &context.recorded.ignores_required_attribute;
-            report.allow_gaps(ignores_required.load(Ordering::Relaxed));
-        }
         report.notes = [notes, report.notes_about_skips()].concat();
         report.selects_key = attributes_that_select_the_key(&context);
     }
@@ -396,7 +393,7 @@ fn first_crash(
     judgements.iter().find_map(|judgement| {
         let describe = |result| component.crashes.describe(name, judgement.check.id, result);
         match &judgement.outcome {
-            Outcome::Failed(findings) | Outcome::Warned(findings) => findings
+            Outcome::Failed(findings) => findings
                 .iter()
                 .find_map(|finding| describe(&finding.actual)),
             Outcome::Skipped(reason) => describe(reason),

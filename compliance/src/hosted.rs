@@ -32,6 +32,7 @@ use keyhost_policy::log::LogSink;
 use keyhost_sandbox::component::cache::Cache;
 use keyhost_sandbox::component::{Refused, Request};
 use keyhost_sandbox::engine::Engine;
+use keyhost_sandbox::observer::Observer;
 use keyhost_sandbox::plugins::component::Component;
 use keyhost_sandbox::plugins::credentials_helper::{Answer, Change};
 use keyhost_secrets::crypto::kdf::Kdf;
@@ -138,6 +139,12 @@ impl HostedComponent {
         self.component.contents().interface.imports_network()
     }
 
+    /// Whether a key provider can read secrets, or may encrypt with any key.
+    pub(crate) fn has_own_keys(&self) -> bool {
+        let sees_secrets = self.component.contents().interface.imports_secrets();
+        self.kms.is_none() && (sees_secrets || self.component.grants().choose_keys)
+    }
+
     pub(crate) fn descriptor(&self) -> Result<&Descriptor, Failure> {
         self.descriptor.as_ref().map_err(Clone::clone)
     }
@@ -180,12 +187,22 @@ impl HostedComponent {
         // Responses arrive on other threads and calls may run in parallel, so each call needs its
         // own observer to learn its own status.
         let service = Arc::new(self.service.for_one_call());
-        let component = component.clone().with_observer(service.clone());
-        let lone = LoneComponent::new(&component, self.descriptor()?);
-
-        let result = call(|| lone.provide(&host_settings(settings), metadata));
+        let result = self.request_observed(component, service.clone(), settings, metadata);
         WAS_REJECTED.set(service.has_rejected());
         result
+    }
+
+    /// Calls a key provider with another observer than its [`Service`].
+    pub(crate) fn request_observed(
+        &self,
+        component: &Component,
+        observer: Arc<dyn Observer>,
+        settings: &Settings,
+        metadata: Option<&str>,
+    ) -> Result<HostProvided, Failure> {
+        let component = component.clone().with_observer(observer);
+        let lone = LoneComponent::new(&component, self.descriptor()?);
+        call(|| lone.provide(&host_settings(settings), metadata))
     }
 
     fn unseeded(&self) -> Result<LoneComponent<'_>, Failure> {

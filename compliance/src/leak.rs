@@ -129,6 +129,14 @@ pub(crate) fn contains_whole(text: &str, secret: &[u8]) -> bool {
         .any(|needle| readings.iter().any(|reading| reading.contains(needle)))
 }
 
+/// Whether `text` has `word` between characters that are neither letters nor digits.
+pub(crate) fn contains_word(text: &str, word: &str) -> bool {
+    text.match_indices(word).any(|(at, _)| {
+        !text[..at].ends_with(char::is_alphanumeric)
+            && !text[at + word.len()..].starts_with(char::is_alphanumeric)
+    })
+}
+
 /// `text` as it is, and decoded. It may quote a URL, in which a secret is percent-encoded, or a
 /// form, which also has `+` for a space.
 fn readings(text: &str) -> Vec<String> {

@@ -13,6 +13,7 @@ pub mod mock;
 pub mod report;
 pub mod runner;
 
+mod alter;
 mod compare;
 mod context;
 mod crashes;
@@ -25,6 +26,7 @@ mod kms;
 mod leak;
 mod mutate;
 mod recorded;
+mod recording;
 mod service;
 mod simulation;
 mod skip;

@@ -10,7 +10,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
-use std::sync::atomic::AtomicBool;
 
 use keyhost_sandbox::observer::Outage;
 use keyhost_sandbox::plugins::ephemeral_resource::Lease;
@@ -36,9 +35,6 @@ pub(crate) struct Recorded {
     pub(crate) leases: OnceLock<Result<Vec<Leases>, Skip>>,
     /// From `variations`.
     pub(crate) variations: OnceLock<Variations>,
-    /// Whether `generated/effect` found a required attribute that no block uses. The harness reads
-    /// this after the last check, and then does not excuse that failure as a gap in the case file.
-    pub(crate) ignores_required_attribute: AtomicBool,
 }
 
 /// What a credentials helper or lease does when an example is repeated with one change: the service

@@ -6,7 +6,7 @@
 //! had nothing to test, or *skipped*, because something that it needs was missing.
 //!
 //! A component passes if no check failed, and no suite went untested because its checks were
-//! skipped.
+//! skipped. Every format shows that one verdict.
 
 pub mod in_toto;
 pub mod json;
@@ -19,8 +19,7 @@ use std::fmt;
 use keyhost_config::components::Signer;
 use keyhost_secrets::message::shell_word;
 
-use crate::check::{Gap, Judgement, Note, Outcome};
-use crate::finding::TIMEOUT;
+use crate::check::{Check, Finding, Judgement, Note, Outcome};
 use crate::suites;
 
 /// The result of [`Harness::test`](crate::Harness::test). It displays as the text report.
@@ -95,44 +94,54 @@ impl Report {
         Some(&self.block.as_ref()?.grants)
     }
 
-    /// Requires what `keyhost compliance --strict` requires.
+    /// Requires what `keyhost compliance` requires.
     ///
     /// # Panics
     /// With the text report, if the component did not pass.
     #[track_caller]
     pub fn assert_passed(&self) {
         assert!(
-            self.passed(true),
+            self.passed(),
             "the component did not pass the compliance suite\n\n{self}"
         );
     }
 
-    /// Whether the component passes. With `strict`, warnings count as failures.
-    pub fn passed(&self, strict: bool) -> bool {
-        let Ok(judgements) = &self.result else {
-            return false;
-        };
-        if judgements.is_empty() || !self.failed_checks(strict).is_empty() {
-            return false;
-        }
-
-        // A component does not pass if a suite has skipped checks and none that ran.
-        suites::names().into_iter().all(|suite| {
-            let counts = self.counts(suite, strict);
-            counts.ran() > 0 || counts.skipped == 0
-        })
+    /// Whether the component passes.
+    pub fn passed(&self) -> bool {
+        self.failures().is_empty()
     }
 
-    /// The IDs of the checks that failed. With `strict`, warnings count as failures.
-    pub fn failed_checks(&self, strict: bool) -> Vec<&'static str> {
-        self.judgements()
-            .filter(|judgement| match judgement.outcome {
-                Outcome::Failed(_) => true,
-                Outcome::Warned(_) => strict,
-                _ => false,
-            })
-            .map(|judgement| judgement.check.id)
+    /// The IDs of the checks that failed.
+    pub fn failed_checks(&self) -> Vec<&'static str> {
+        self.failures()
+            .iter()
+            .filter(|failure| matches!(failure, Failure::Check(..)))
+            .map(Failure::name)
             .collect()
+    }
+
+    /// Every reason why the component does not pass.
+    fn failures(&self) -> Vec<Failure<'_>> {
+        let judgements = match &self.result {
+            Err(reason) => return vec![Failure::Refused(reason)],
+            Ok(judgements) if judgements.is_empty() => return vec![Failure::NoCheck],
+            Ok(judgements) => judgements,
+        };
+
+        let mut failed = Vec::new();
+        let mut untested = Vec::new();
+        for Judgement { check, outcome, .. } in judgements {
+            match outcome {
+                Outcome::Failed(findings) => failed.push(Failure::Check(check, findings)),
+                Outcome::Skipped(reason) if self.counts(check.suite()).ran() == 0 => {
+                    untested.push(Failure::Untested(check, reason));
+                }
+                _ => {}
+            }
+        }
+
+        // A failed check is usually why others could not run.
+        if failed.is_empty() { untested } else { failed }
     }
 
     /// The steps by which a key provider makes a new key, in words. They are for the block in the
@@ -147,38 +156,10 @@ impl Report {
         }
     }
 
-    /// Softens the findings that may show only a gap in the case file, rather than a fault in the
-    /// component. The harness calls this after the last check, if the case file may not be the
-    /// author's.
-    pub(crate) fn allow_gaps(&mut self, ignores_required_attribute: bool) {
-        for Judgement { check, outcome, .. } in self.result.iter_mut().flatten() {
-            match (check.gap, &mut *outcome) {
-                // A timeout replaces the findings of the running check, and no case would prevent it.
-                (_, Outcome::Failed(findings))
-                    if findings.iter().any(|finding| finding.actual == TIMEOUT) => {}
-                (Some(Gap::MissingCase), Outcome::Failed(findings) | Outcome::Warned(findings)) => {
-                    // Such a check has a single finding, which names the case that it wants.
-                    if let [missing] = &findings[..] {
-                        *outcome =
-                            Outcome::Skipped(format!("the case file lacks {}", missing.expected));
-                    }
-                }
-                // Another case might show the effect of an attribute. But no case excuses a
-                // component that ignores a required one.
-                (Some(Gap::UnshownEffect), Outcome::Failed(findings))
-                    if !ignores_required_attribute =>
-                {
-                    *outcome = Outcome::Warned(std::mem::take(findings));
-                }
-                _ => {}
-            }
-        }
-    }
-
     /// A note for each skipped check of a component that passes, so that the user learns what the
     /// pass does not cover.
     pub(crate) fn notes_about_skips(&self) -> Vec<Note> {
-        if !self.passed(false) {
+        if !self.passed() {
             return Vec::new();
         }
 
@@ -202,15 +183,8 @@ impl Report {
             .collect()
     }
 
-    /// For a skipped check: whether to report it as the reason why the component fails.
-    /// That is so if nothing in its suite ran, and no failed check explains why.
-    fn is_untested(&self, judgement: &Judgement) -> bool {
-        self.counts(judgement.check.suite(), false).ran() == 0
-            && self.failed_checks(false).is_empty()
-    }
-
-    /// Counts the outcomes of one suite. With `strict`, warnings count as failures.
-    fn counts(&self, suite: &str, strict: bool) -> Counts {
+    /// Counts the outcomes of one suite.
+    fn counts(&self, suite: &str) -> Counts {
         let mut counts = Counts::default();
         for Judgement { check, outcome, .. } in self.judgements() {
             if check.suite() != suite {
@@ -221,8 +195,7 @@ impl Report {
                 // Some checks test only the host, so that every component passes them. They must
                 // not make their suite count as tested.
                 Outcome::Passed(_) if !check.tests_component => counts.not_applicable += 1,
-                Outcome::Warned(_) if strict => counts.failed += 1,
-                Outcome::Passed(_) | Outcome::Warned(_) => counts.passed += 1,
+                Outcome::Passed(_) => counts.passed += 1,
                 Outcome::Failed(_) => counts.failed += 1,
                 Outcome::NotApplicable(_) => counts.not_applicable += 1,
                 Outcome::Skipped(_) => counts.skipped += 1,
@@ -236,8 +209,8 @@ impl Report {
         self.result.iter().flatten()
     }
 
-    /// The command that tests only this component.
-    fn command(&self) -> String {
+    /// The command that runs only this check on this component.
+    fn rerun_command(&self, check: &Check) -> String {
         let operand = match &self.block {
             Some(ReportedBlock { name, config, .. }) => {
                 format!("{} --config {}", shell_word(name), quote_path(config))
@@ -252,7 +225,7 @@ impl Report {
         for flag in &self.rerun_flags {
             command += &format!(" {}", shell_word(flag));
         }
-        command
+        format!("{command} --suite {}", check.id)
     }
 
     fn notes_of(&self, check: &str) -> Vec<&str> {
@@ -266,10 +239,8 @@ impl Report {
 
 impl fmt::Display for Report {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // The report is strict, to agree with `assert_passed`.
-        let strict = true;
         let coloured = false;
-        formatter.write_str(&text::render(std::slice::from_ref(self), strict, coloured))?;
+        formatter.write_str(&text::render(std::slice::from_ref(self), coloured))?;
 
         if let Some(crash) = &self.crash {
             writeln!(formatter, "\n{crash}")?;
@@ -298,6 +269,31 @@ impl Responses {
     }
 }
 
+/// A reason why a component does not pass.
+enum Failure<'a> {
+    /// The component could not be loaded.
+    Refused(&'a str),
+    /// None of the selected checks applies to the component.
+    NoCheck,
+    Check(&'a Check, &'a [Finding]),
+    /// A check was skipped for this reason, and no other check of its suite ran.
+    Untested(&'a Check, &'a str),
+}
+
+impl Failure<'_> {
+    /// The name of the failed test, for the formats that list tests.
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Refused(_) => "load",
+            Self::NoCheck => "selection",
+            Self::Check(check, _) | Self::Untested(check, _) => check.id,
+        }
+    }
+}
+
+/// Describes [`Failure::NoCheck`].
+const NO_CHECK: &str = "none of the selected checks applies";
+
 /// How many checks of a suite had each outcome.
 #[derive(Default)]
 struct Counts {
@@ -312,15 +308,6 @@ impl Counts {
     fn ran(&self) -> usize {
         self.passed + self.failed
     }
-}
-
-/// Extends the [`Report::command`] of a component, so that it runs only this check.
-fn reproduce(command: &str, judgement: &Judgement, strict: bool) -> String {
-    let id = judgement.check.id;
-    if strict && matches!(judgement.outcome, Outcome::Warned(_)) {
-        return format!("{command} --strict --suite {id}");
-    }
-    format!("{command} --suite {id}")
 }
 
 /// Quotes a path as one shell word that cannot be mistaken for an option.

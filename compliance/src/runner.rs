@@ -7,7 +7,6 @@ use keyhost_secrets::message::{Explain, Message, message};
 use crate::case::Declaration;
 use crate::check::{Check, Finding, Judgement, MAXIMUM_FINDINGS, Note, Outcome, Requirement};
 use crate::context::Context;
-use crate::finding::TIMEOUT;
 use crate::skip::Skip;
 use crate::suites;
 use crate::untrusted::shown;
@@ -93,6 +92,7 @@ fn applies(check: &Check, context: &Context<'_>) -> bool {
     match check.requirement {
         Some(Requirement::Network) => context.uses_network(),
         Some(Requirement::Kms) => context.subject.kms().is_some(),
+        Some(Requirement::OwnKeys) => context.subject.has_own_keys(),
         Some(Requirement::EarlierRelease) => context.previous.is_some(),
         None => true,
     }
@@ -123,7 +123,7 @@ fn outcome(check: &Check, context: &Context<'_>) -> Outcome {
     let result = (check.run)(context);
     if context.has_timed_out() {
         let expected = format!("all checks within {:?}", context.options.time);
-        let timeout = Finding::new("the component", expected, TIMEOUT);
+        let timeout = Finding::new("the component", expected, "a timeout");
         return Outcome::Failed(vec![timeout]);
     }
 
@@ -131,8 +131,7 @@ fn outcome(check: &Check, context: &Context<'_>) -> Outcome {
         Err(Skip::NotApplicable(reason)) => Outcome::NotApplicable(shown(&reason)),
         Err(Skip::Blocked(reason)) => Outcome::Skipped(shown(&reason)),
         Ok((findings, summary)) if findings.is_empty() => Outcome::Passed(shown(&summary)),
-        Ok((findings, _)) if check.fails => Outcome::Failed(findings),
-        Ok((findings, _)) => Outcome::Warned(findings),
+        Ok((findings, _)) => Outcome::Failed(findings),
     }
 }
 

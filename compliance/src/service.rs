@@ -309,13 +309,13 @@ impl Observer for Service {
 
     /// Does nothing outside [`Service::watch`]. Returns the edited body, or `None` to leave it as
     /// it is.
-    fn exchange(&self, request: &str, body: &[u8]) -> Option<Vec<u8>> {
+    fn exchange(&self, request: &str, received: &http::Response<Vec<u8>>) -> Option<Vec<u8>> {
         let state = &mut *self.state();
         let traffic = state.traffic.as_mut()?;
         let response = traffic.sent.len();
         traffic.sent.push(request.to_owned());
 
-        let text = str::from_utf8(body).ok()?;
+        let text = str::from_utf8(received.body()).ok()?;
         let json = serde_json::from_str::<Value>(text).ok();
         let is_json = json.is_some();
         let mut body = json.unwrap_or_else(|| text.trim().into());
@@ -411,9 +411,10 @@ mod tests {
     #[test]
     fn a_long_name_is_not_recorded_for_each_item_of_its_list() {
         let body = json!({ "k".repeat(5_000): vec![1; 20_000] }).to_string();
+        let response = http::Response::new(body.into_bytes());
         let service = Service::default();
 
-        let (_, traffic) = service.watch(Variation::None, || service.exchange("", body.as_bytes()));
+        let (_, traffic) = service.watch(Variation::None, || service.exchange("", &response));
 
         let size: usize = traffic.fields.iter().map(|field| field.name.len()).sum();
         assert!((1..2 << 20).contains(&size), "{size}");

@@ -135,7 +135,7 @@ def component_jobs(tiers: list[str], cache: str) -> list[Job]:
         bundled = {path.stem for path in Path("host/components").glob("*.wasm")}
         names += sorted(bundled.difference(NETWORK_COMPONENTS, CLOUD_COMPONENTS))
         jobs.append(Job("sources of the bundled components", ["sh", "guest-providers/provenance.sh", "unchanged"]))
-    compliance = ["target/debug/keyhost", "compliance", "--strict", "--time-limit=30m", "--cache-dir", cache]
+    compliance = ["target/debug/keyhost", "compliance", "--time-limit=30m", "--cache-dir", cache]
     return jobs + [Job(f"compliance of {name}", [*compliance, f"target/guests/{name}.wasm"]) for name in names]
 
 

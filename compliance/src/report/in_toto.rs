@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::Report;
+use super::{Failure, Report};
 use crate::check::Outcome;
 
 /// The predicate type, which `cosign attest` takes as `--type`.
@@ -12,43 +12,25 @@ pub const PREDICATE_TYPE: &str = "https://in-toto.io/attestation/test-result/v0.
 ///
 /// `inputs` lists the name and hexadecimal SHA-256 digest of each file that was tested, and
 /// `settings` describes the run, such as its grants and seed.
-pub fn render(
-    report: &Report,
-    strict: bool,
-    inputs: &[(String, String)],
-    settings: &Value,
-) -> Value {
-    let mut passed = vec![];
-    let mut warned = vec![];
-    let mut failed = vec![];
-    let mut skipped = vec![];
-
-    if report.result.is_err() {
-        failed.push("load");
-    }
+pub fn render(report: &Report, inputs: &[(String, String)], settings: &Value) -> Value {
+    let mut passed = Vec::new();
+    let mut skipped = Vec::new();
     for judgement in report.judgements() {
-        let list = match judgement.outcome {
-            Outcome::Passed(_) => &mut passed,
-            Outcome::Warned(_) if !strict => &mut warned,
-            Outcome::Warned(_) | Outcome::Failed(_) => &mut failed,
-            Outcome::Skipped(_) | Outcome::NotApplicable(_) => &mut skipped,
-        };
-        list.push(judgement.check.id);
+        match judgement.outcome {
+            Outcome::Passed(_) => passed.push(judgement.check.id),
+            Outcome::Skipped(_) | Outcome::NotApplicable(_) => skipped.push(judgement.check.id),
+            Outcome::Failed(_) => {}
+        }
     }
 
-    let result = if !report.passed(strict) {
-        "FAILED"
-    } else if warned.is_empty() {
-        "PASSED"
-    } else {
-        "WARNED"
-    };
+    let failed: Vec<_> = report.failures().iter().map(Failure::name).collect();
+    let result = if report.passed() { "PASSED" } else { "FAILED" };
 
     let mut configuration = vec![json!({
         "name": "keyhost compliance",
         "uri": concat!("pkg:cargo/keyhost-compliance@", env!("CARGO_PKG_VERSION")),
         "annotations": {
-            "strict": strict,
+            "strict": true,
             "settings": settings,
             "skippedTests": skipped,
             "notApplicableTests": report.not_applicable(),
@@ -62,7 +44,7 @@ pub fn render(
         "result": result,
         "configuration": configuration,
         "passedTests": passed,
-        "warnedTests": warned,
+        "warnedTests": [],
         "failedTests": failed,
     })
 }

@@ -3,14 +3,14 @@
 use keyhost_config::components::Signer;
 use serde_json::{Value, json};
 
-use super::{Report, ReportedBlock, reproduce};
+use super::{Report, ReportedBlock};
 use crate::check::{Finding, Judgement, Outcome};
 
-/// The report as JSON: `{"version": 1, "keyhost": …, "strict": …, "components": […]}`.
-pub fn render(reports: &[Report], strict: bool) -> Value {
+/// The report as JSON: `{"version": 1, "keyhost": …, "strict": true, "components": […]}`.
+pub fn render(reports: &[Report]) -> Value {
     let mut components = Vec::new();
     for report in reports {
-        let mut component = component(report, strict);
+        let mut component = component(report);
         if let Some(digest) = &report.sha256 {
             component["sha256"] = digest.as_str().into();
         }
@@ -26,7 +26,7 @@ pub fn render(reports: &[Report], strict: bool) -> Value {
     json!({
         "version": 1,
         "keyhost": env!("CARGO_PKG_VERSION"),
-        "strict": strict,
+        "strict": true,
         "components": components,
     })
 }
@@ -66,17 +66,16 @@ fn signer_attributes(signer: &Signer) -> Option<Value> {
     }
 }
 
-fn component(report: &Report, strict: bool) -> Value {
+fn component(report: &Report) -> Value {
     match &report.result {
         Err(reason) => {
             json!({ "component": report.component, "passed": false, "refused": reason })
         }
         Ok(judgements) => {
-            let command = report.command();
             let checks: Vec<_> = judgements
                 .iter()
                 .map(|judgement| {
-                    let mut check = check(judgement, strict, &command);
+                    let mut check = check(report, judgement);
                     let notes = report.notes_of(judgement.check.id);
                     if !notes.is_empty() {
                         check["notes"] = notes.into();
@@ -85,12 +84,12 @@ fn component(report: &Report, strict: bool) -> Value {
                 })
                 .collect();
 
-            json!({ "component": report.component, "passed": report.passed(strict), "checks": checks })
+            json!({ "component": report.component, "passed": report.passed(), "checks": checks })
         }
     }
 }
 
-fn check(judgement: &Judgement, strict: bool, command: &str) -> Value {
+fn check(report: &Report, judgement: &Judgement) -> Value {
     let (outcome, detail, findings): (_, _, &[Finding]) = match &judgement.outcome {
         Outcome::Passed(detail) => ("passed", Some(detail.clone()), &[]),
         Outcome::Skipped(reason) => ("skipped", Some(reason.clone()), &[]),
@@ -98,7 +97,6 @@ fn check(judgement: &Judgement, strict: bool, command: &str) -> Value {
             ("skipped", Some(format!("not applicable: {reason}")), &[])
         }
         Outcome::Failed(findings) => ("failed", None, findings),
-        Outcome::Warned(findings) => ("warning", None, findings),
     };
 
     let mut check = json!({
@@ -109,7 +107,7 @@ fn check(judgement: &Judgement, strict: bool, command: &str) -> Value {
         "detail": detail,
         "findings": findings,
         "milliseconds": judgement.milliseconds,
-        "reproduce": reproduce(command, judgement, strict),
+        "reproduce": report.rerun_command(&judgement.check),
     });
 
     if matches!(judgement.outcome, Outcome::NotApplicable(_)) {

@@ -8,9 +8,9 @@ const MAXIMUM_FINDINGS_LENGTH: usize = 200_000;
 
 /// The report as Markdown: a table of components by suites, then the findings. Strings from
 /// components and case files appear only as code, where Markdown renders neither HTML nor links.
-pub fn render(reports: &[Report], strict: bool) -> String {
-    let summary = text::summary(reports, strict);
-    let mut markdown = format!("**{summary}**\n\n{}", table(reports, strict));
+pub fn render(reports: &[Report]) -> String {
+    let summary = text::summary(reports);
+    let mut markdown = format!("**{summary}**\n\n{}", table(reports));
 
     for report in reports {
         if let Some(digest) = &report.sha256 {
@@ -18,7 +18,7 @@ pub fn render(reports: &[Report], strict: bool) -> String {
         }
     }
 
-    let findings = text::plain_findings(reports, strict);
+    let findings = text::plain_findings(reports);
     if !findings.is_empty() {
         markdown += &code_block(&findings);
     }
@@ -26,7 +26,7 @@ pub fn render(reports: &[Report], strict: bool) -> String {
     markdown
 }
 
-fn table(reports: &[Report], strict: bool) -> String {
+fn table(reports: &[Report]) -> String {
     if reports.is_empty() {
         return String::new();
     }
@@ -47,7 +47,7 @@ fn table(reports: &[Report], strict: bool) -> String {
             table += &format!(" not loaded |{}", " |".repeat(suites.len() - 1));
         } else {
             for suite in &suites {
-                table += &format!(" {} |", cell(&report.counts(suite, strict)));
+                table += &format!(" {} |", cell(&report.counts(suite)));
             }
         }
         table.push('\n');
@@ -145,7 +145,7 @@ mod tests {
             ..Report::new("b.wasm".to_owned())
         };
         assert_eq!(
-            render(&[report("a.wasm", "none"), refused], false),
+            render(&[report("a.wasm", "none"), refused]),
             "\
 **0 of 2 components passed; 1 check was skipped**
 
@@ -173,7 +173,7 @@ REFUSED b.wasm is no component
         let reports: Vec<_> = (0..2_000)
             .map(|_| report("a.wasm", &"\u{fffd}".repeat(999)))
             .collect();
-        let markdown = render(&reports, false);
+        let markdown = render(&reports);
         assert!(markdown.len() < 1 << 20, "{}", markdown.len());
         assert!(
             markdown.ends_with(
@@ -186,7 +186,7 @@ REFUSED b.wasm is no component
     #[test]
     fn untrusted_strings_cannot_escape_code_formatting() {
         let hostile = "`|<img src=x>|``` [a](https://example.com)";
-        let markdown = render(&[report(hostile, "````")], false);
+        let markdown = render(&[report(hostile, "````")]);
         let row =
             "| `` ` ``&#124;`<img src=x>`&#124;```` ``` [a](https://example.com) ```` | 1 passed";
         assert!(markdown.contains(row), "{markdown}");

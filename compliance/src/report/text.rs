@@ -1,15 +1,14 @@
 //! The plain-text report.
 
-use super::{Counts, Report, reproduce, suites};
-use crate::check::{Finding, Judgement, Outcome};
+use super::{Counts, Failure, NO_CHECK, Report, suites};
+use crate::check::{Finding, Outcome};
 
 const BOLD: &str = "1";
 const RED: &str = "1;31";
 const GREEN: &str = "1;32";
-const YELLOW: &str = "1;33";
 
 /// The report as text, optionally coloured for a terminal.
-pub fn render(reports: &[Report], strict: bool, coloured: bool) -> String {
+pub fn render(reports: &[Report], coloured: bool) -> String {
     let paint = |colour: &str, text: &str| {
         if coloured {
             format!("\u{1b}[{colour}m{text}\u{1b}[0m")
@@ -17,7 +16,7 @@ pub fn render(reports: &[Report], strict: bool, coloured: bool) -> String {
             text.to_owned()
         }
     };
-    let colour = if reports.iter().all(|report| report.passed(strict)) {
+    let colour = if reports.iter().all(Report::passed) {
         GREEN
     } else {
         RED
@@ -32,43 +31,30 @@ pub fn render(reports: &[Report], strict: bool, coloured: bool) -> String {
 
     format!(
         "{}{}{}{}{digests}{}\n",
-        findings(reports, strict, paint),
-        table(reports, strict),
+        findings(reports, paint),
+        table(reports),
         recipes(reports),
         not_applicable(reports),
-        paint(colour, &summary(reports, strict)),
+        paint(colour, &summary(reports)),
     )
 }
 
 /// The part of the report above the table, without colours. A component or case file cannot make a
 /// line start with `::`, which GitHub Actions would read as a command.
-pub fn plain_findings(reports: &[Report], strict: bool) -> String {
-    findings(reports, strict, |_, label| label.to_owned())
+pub fn plain_findings(reports: &[Report]) -> String {
+    findings(reports, |_, label| label.to_owned())
 }
 
-/// The failures and warnings, each with the command that reruns its check, and the notes.
-fn findings(reports: &[Report], strict: bool, paint: impl Fn(&str, &str) -> String) -> String {
+/// The failures, each with the command that reruns its check, and the notes.
+fn findings(reports: &[Report], paint: impl Fn(&str, &str) -> String) -> String {
     let mut text = String::new();
     for report in reports {
         let component = &report.component;
-        let judgements = match &report.result {
-            Ok(judgements) => judgements,
-            Err(reason) => {
-                text += &format!("{} {reason}\n\n", paint(RED, "REFUSED"));
-                continue;
-            }
-        };
-        if judgements.is_empty() {
-            let label = paint(RED, "NOT JUDGED");
-            text += &format!("{label} {component}: none of the selected checks applies\n\n");
+        for failure in report.failures() {
+            text += &paragraph(report, &failure, &paint);
         }
 
-        let command = report.command();
-        for judgement in judgements {
-            text += &problem(report, judgement, strict, &command, &paint);
-        }
-
-        for id in judgements.iter().map(|judgement| judgement.check.id) {
+        for id in report.judgements().map(|judgement| judgement.check.id) {
             let notes = report.notes_of(id).join("\n  - ");
             if !notes.is_empty() {
                 text += &format!(
@@ -82,28 +68,25 @@ fn findings(reports: &[Report], strict: bool, paint: impl Fn(&str, &str) -> Stri
     text
 }
 
-/// The paragraph for a check that failed, warned or left its suite untested. Otherwise empty.
-fn problem(
+fn paragraph(
     report: &Report,
-    judgement: &Judgement,
-    strict: bool,
-    command: &str,
+    failure: &Failure<'_>,
     paint: impl Fn(&str, &str) -> String,
 ) -> String {
     let component = &report.component;
-    let check = &judgement.check;
-    let (label, findings) = match &judgement.outcome {
-        Outcome::Failed(findings) => (paint(RED, "FAILED"), findings),
-        Outcome::Warned(findings) => (paint(YELLOW, "WARNING"), findings),
-        Outcome::Skipped(reason) if report.is_untested(judgement) => {
+    let (check, findings) = match *failure {
+        Failure::Check(check, findings) => (check, findings),
+        Failure::Refused(reason) => return format!("{} {reason}\n\n", paint(RED, "REFUSED")),
+        Failure::NoCheck => {
+            return format!("{} {component}: {NO_CHECK}\n\n", paint(RED, "NOT JUDGED"));
+        }
+        Failure::Untested(check, reason) => {
             let label = paint(RED, "NOT TESTED");
             return format!("{label} {} of {component}: {reason}\n\n", check.id);
         }
-        Outcome::Passed(_) | Outcome::Skipped(_) | Outcome::NotApplicable(_) => {
-            return String::new();
-        }
     };
 
+    let label = paint(RED, "FAILED");
     let mut text = format!("{label} {} of {component}\n  {}\n", check.id, check.demand);
     for finding in findings {
         let Finding {
@@ -115,11 +98,11 @@ fn problem(
         text += &format!("  - {case}\n      expected: {expected}\n      got:      {actual}\n");
     }
 
-    text + &format!("  rerun: {}\n\n", reproduce(command, judgement, strict))
+    text + &format!("  rerun: {}\n\n", report.rerun_command(check))
 }
 
 /// A table of components by suites, with the number of checks that passed.
-fn table(reports: &[Report], strict: bool) -> String {
+fn table(reports: &[Report]) -> String {
     let suites = suites(reports);
     if suites.is_empty() {
         return String::new();
@@ -139,7 +122,7 @@ fn table(reports: &[Report], strict: bool) -> String {
     for report in reports {
         text += &format!("{:width$}", report.component);
         for suite in &suites {
-            let cell = cell(&report.counts(suite, strict));
+            let cell = cell(&report.counts(suite));
             text += &format!("  {cell:>width$}", width = suite.len().max(5));
         }
         text.push('\n');
@@ -185,12 +168,12 @@ fn not_applicable(reports: &[Report]) -> String {
 }
 
 /// How many components passed, in one line.
-pub(super) fn summary(reports: &[Report], strict: bool) -> String {
+pub(super) fn summary(reports: &[Report]) -> String {
     if reports.is_empty() {
         return "no component to test".to_owned();
     }
 
-    let passing = reports.iter().filter(|report| report.passed(strict));
+    let passing = reports.iter().filter(|report| report.passed());
     let skipped = reports
         .iter()
         .flat_map(Report::judgements)

@@ -1,10 +1,13 @@
-//! Checks that the case file has the cases that OpenTofu's suite requires.
+//! Checks that the case file has the cases that the other checks need, so that a component cannot
+//! pass because a case is missing. In an operator's file, a missing case only skips its check.
+
+mod older_version;
 
 use keyhost_policy::descriptor::AttributeType;
 use keyhost_policy::kind::PluginKind;
 
-use crate::case::CaseFile;
-use crate::check::{Check, CheckResult, Finding, Gap, completed, not_applicable};
+use crate::case::{CaseFile, MetadataCase};
+use crate::check::{Check, CheckResult, Finding, Requirement, completed, not_applicable};
 use crate::context::Context;
 use crate::skip::Skip;
 
@@ -23,13 +26,13 @@ pub(super) const CHECKS: &[Check] = &[
             })
         },
     )
-    .finds_gap(Gap::MissingCase),
+,
     Check::new(
         "completeness/invalid-build",
         "The case file has an HCL block that the host decodes but the component rejects, to show that values are validated.",
         invalid_build,
     )
-    .finds_gap(Gap::MissingCase),
+,
     Check::new(
         "completeness/valid-hcl",
         "The case file has an HCL block that both the host and the component accept.",
@@ -40,7 +43,7 @@ pub(super) const CHECKS: &[Check] = &[
             })
         },
     )
-    .finds_gap(Gap::MissingCase),
+,
     Check::new(
         "completeness/absent-metadata",
         "At least one metadata case has no metadata, as when a state is first encrypted.",
@@ -50,7 +53,6 @@ pub(super) const CHECKS: &[Check] = &[
             })
         },
     )
-    .finds_gap(Gap::MissingCase)
     .only(PluginKind::KeyProvider),
     Check::new(
         "completeness/provide",
@@ -63,17 +65,26 @@ pub(super) const CHECKS: &[Check] = &[
         "A provider that stores metadata has a case with invalid metadata.",
         |context| metadata(context, false),
     )
-    .finds_gap(Gap::MissingCase)
-    .only(PluginKind::KeyProvider)
-    .warns(),
+    .only(PluginKind::KeyProvider),
     Check::new(
         "completeness/valid-metadata",
         "A provider that stores metadata has a case with valid metadata.",
         |context| metadata(context, true),
     )
-    .finds_gap(Gap::MissingCase)
+    .only(PluginKind::KeyProvider),
+    Check::new(
+        "completeness/known-key",
+        "The case file states a key that was computed without the component, to show that the component finds the right one.",
+        known_key,
+    )
+    .only(PluginKind::KeyProvider),
+    Check::new(
+        "completeness/older-version",
+        "The case file has a known key from before a rotation of the service's key, to show that old data still decrypts.",
+        older_version::check,
+    )
     .only(PluginKind::KeyProvider)
-    .warns(),
+    .requires(Requirement::Network),
     Check::new(
         "completeness/helper",
         "The case file has a [helper] section with attributes that the host can decode.",
@@ -89,6 +100,12 @@ pub(super) const CHECKS: &[Check] = &[
 ];
 
 fn case_file(context: &Context<'_>) -> CheckResult {
+    if context.cases().is_ok_and(|cases| cases.is_made_up) {
+        return Err(Skip::blocked(
+            "there is no case file, so the suite used a block with made-up secrets",
+        ));
+    }
+
     let expected = "NAME.compliance.toml beside NAME.wasm, or --cases FILE";
     let missing = context
         .cases()
@@ -99,8 +116,27 @@ fn case_file(context: &Context<'_>) -> CheckResult {
 
 fn needs(context: &Context<'_>, expected: &str, has: impl Fn(&CaseFile) -> bool) -> CheckResult {
     let has_case = has(context.cases()?);
+    if !has_case && context.allows_gaps {
+        return Err(Skip::Blocked(format!("the case file lacks {expected}")));
+    }
+
     let missing = (!has_case).then(|| Finding::new("the case file", expected, "none"));
     completed(missing, expected)
+}
+
+fn known_key(context: &Context<'_>) -> CheckResult {
+    if context.subject.kms().is_some() {
+        return not_applicable("the host makes the key of a KMS component");
+    }
+
+    let expected = "a valid metadata case with `decryption_key`, or `encryption_key` in [provide]";
+    needs(context, expected, |cases| {
+        let is_constant = cases
+            .provide
+            .as_ref()
+            .is_some_and(|case| case.encryption_key.is_some());
+        is_constant || cases.metadata.iter().any(MetadataCase::has_known_key)
+    })
 }
 
 fn invalid_build(context: &Context<'_>) -> CheckResult {

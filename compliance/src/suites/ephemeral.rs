@@ -185,9 +185,7 @@ fn closes_again(context: &Context<'_>) -> CheckResult {
 fn closed_is_closed(context: &Context<'_>) -> CheckResult {
     require_closing(context)?;
 
-    let can_revoke = !context
-        .declared()
-        .is_some_and(|declared| declared.no_revocation);
+    let can_revoke = !context.declared().no_revocation;
     // A simulated service does not remember a revocation. So if a closed lease can be renewed, only
     // a mock could show whether that is the component's fault.
     let needs_mock = can_revoke
@@ -293,16 +291,15 @@ fn missing_revocation(context: &Context<'_>, block: &Leases) -> Option<Finding> 
     let actual = "`open` sends a request and `close` sends none, so the credential stays valid until it expires";
     let expected = "a request that revokes the lease, or `no_revocation = true` under [declared] if this is intended";
 
-    match context.declared() {
-        Some(declared) if declared.no_revocation => None,
-        Some(_) if is_main(block) => Some(Finding::new("closing", expected, actual)),
-        // Another block may read a secret that has no lease. And a version 1 case file has no
-        // `[declared]`, in which it could say that the service cannot revoke.
-        _ => {
-            context.note(&format!("{actual}{}", block.suffix));
-            None
-        }
+    if context.declared().no_revocation {
+        return None;
     }
+    // Another block may read a secret that has no lease.
+    if !is_main(block) {
+        context.note(&format!("{actual}{}", block.suffix));
+        return None;
+    }
+    Some(Finding::new("closing", expected, actual))
 }
 
 /// Detects a `renew` that drops something from the private state, such as a namespace, so that

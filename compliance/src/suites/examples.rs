@@ -35,8 +35,7 @@ pub(super) const CHECKS: &[Check] = &[
         "examples/attributes",
         "Each attribute that is not secret has an example in which it differs from the main block, so that its effect is tested.",
         attributes,
-    )
-    .warns(),
+    ),
 ];
 
 fn results(context: &Context<'_>) -> CheckResult {
@@ -115,15 +114,12 @@ fn attributes(context: &Context<'_>) -> CheckResult {
         }
     }
 
-    // Examples are optional, so a case file without any gets a note instead of a warning.
-    if context.examples.is_empty() {
-        if !missing.is_empty() {
-            context.note(&format!(
-                "not covered: the right effect of `{}`, which only an [[example]] can state",
-                missing.join("`, `")
-            ));
-        }
-        return not_applicable("the case file has no examples");
+    if context.allows_gaps && !missing.is_empty() {
+        context.note(&format!(
+            "not covered: the right effect of `{}`, which only an [[example]] can state",
+            missing.join("`, `")
+        ));
+        return not_applicable("an operator's case file needs no examples");
     }
 
     let expected = "a successful example with another value, or its name in `no_effect` or `single_value` under [declared]";

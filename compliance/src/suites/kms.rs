@@ -20,7 +20,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use crate::case::Declaration;
-use crate::check::{Check, CheckResult, Finding, Gap, completed, completed_cases, not_applicable};
+use crate::check::{Check, CheckResult, Finding, completed, completed_cases, not_applicable};
 use crate::context::Context;
 use crate::hosted::{HostedKms, KmsFailure};
 use crate::kms::Server;
@@ -69,10 +69,7 @@ const CHECKS: &[Check] = &[
         "kms/attribute-use",
         "Changing any attribute that the case file sets also changes a request, which shows that no key or region is hard-coded.",
         attribute_use,
-    )
-    // A case file that is not the author's may just lack the right case. This check then only
-    // warns, unless `generated/effect` finds that a required attribute is ignored.
-    .finds_gap(Gap::UnshownEffect),
+    ),
     Check::new(
         "kms/malformed-responses",
         "The component never traps on a malformed wrap response, and returns an error for an empty response.",
@@ -160,9 +157,6 @@ fn rotate(kms: &HostedKms, settings: &Settings, current: &str) -> Option<Setting
 
 /// Checks that each attribute affects a request. An attribute may matter only in some
 /// configurations, so one case in which it changes a request is enough.
-///
-/// The check `generated/effect` is similar, but cannot replace this. For a case file with
-/// `version = 1`, it passes a hard-coded key if the attribute is also stored in the metadata.
 fn attribute_use(context: &Context<'_>) -> CheckResult {
     let kms = kms(context)?;
     let cases = valid_cases(context)?;

@@ -73,9 +73,8 @@ fn expect_key(
 }
 
 fn known_keys(context: &Context<'_>) -> CheckResult {
-    let is_known = |case: &MetadataCase| case.valid && case.decryption_key.is_some();
     let is_exercised = Cell::new(false);
-    let (findings, detail) = check(context, is_known, |case, provided| {
+    let (findings, detail) = check(context, MetadataCase::has_known_key, |case, provided| {
         let expected = case.decryption_key.as_ref()?;
         // `metadata/valid` reports cases that return no key.
         let actual = provided.ok()?.key;

@@ -15,6 +15,7 @@ mod distinct_values;
 mod effect;
 mod escaping;
 mod keys;
+mod stored_name;
 mod traps;
 
 use std::collections::BTreeSet;
@@ -22,7 +23,7 @@ use std::collections::BTreeSet;
 use keyhost_policy::kind::PluginKind;
 
 use crate::case::Declaration;
-use crate::check::{Check, CheckResult, Finding, Gap, Requirement, not_applicable};
+use crate::check::{Check, CheckResult, Finding, Requirement, not_applicable};
 use crate::context::Context;
 use crate::generator::{Budget, Exploration, Probe, Trial, TrialBlock};
 use crate::mutate::shape;
@@ -47,8 +48,7 @@ pub(super) const CHECKS: &[Check] = &[
         "generated/effect",
         "Each attribute has an effect in at least one generated block, so that no setting is silently ignored.",
         |context| with_blocks(context, effect::check),
-    )
-    .finds_gap(Gap::UnshownEffect),
+    ),
     Check::new(
         "generated/escaping",
         "A secret stays one value in a request's query, form or JSON body, whatever characters it has.",
@@ -73,6 +73,13 @@ pub(super) const CHECKS: &[Check] = &[
         |context| with_blocks(context, changed_block::check),
     )
     .only(PluginKind::KeyProvider),
+    Check::new(
+        "generated/stored-name",
+        "The block selects the service's key. A name in the metadata does not, because whoever can write a state could choose a key that they know.",
+        |context| with_blocks(context, stored_name::check),
+    )
+    .only(PluginKind::KeyProvider)
+    .requires(Requirement::Network),
     Check::new(
         "generated/ciphertext",
         "The unwrap request always has the ciphertext exactly as the KMS returned it, and the same associated data (AAD) as the wrap request.",
@@ -102,6 +109,8 @@ struct DeclarableFinding {
     declaration: Declaration,
     /// The attribute or field to declare.
     name: String,
+    /// Whether another case could show that the component is correct.
+    may_lack_case: bool,
     finding: Finding,
 }
 
@@ -184,7 +193,7 @@ impl<'a> Generated<'a> {
     /// the case file's own blocks. Offline, every request fails.
     ///
     /// Such a provider may still be correct. So its traps on generated blocks and its missing
-    /// declarations are only notes, while any other mistake fails it as usual.
+    /// declarations, except `no_effect`, are only notes. Any other mistake fails it as usual.
     fn traps_on_failure(&self) -> bool {
         self.blocks.bases().all(|base| {
             base.result
@@ -271,29 +280,35 @@ impl<'a> Generated<'a> {
     }
 
     /// Returns the findings that the case file could declare, but does not.
-    ///
-    /// They become notes instead if the case file has version 1, which has no declarations, or if
-    /// the provider [traps on failure](Self::traps_on_failure).
     fn apply_declarations(&self, declarable: Vec<DeclarableFinding>) -> Vec<Finding> {
         let mut findings = Vec::new();
-        for DeclarableFinding {
-            declaration,
-            name,
-            mut finding,
-        } in declarable
-        {
-            if self.context.declares(declaration, &name) {
+        for found in declarable {
+            if self.context.declares(found.declaration, &found.name) {
                 continue;
             }
-            if self.context.declared().is_none() || self.traps_on_failure() {
-                self.context.note_about(Some(declaration), &finding.actual);
+            if self.is_only_noted(&found) {
+                self.context
+                    .note_about(Some(found.declaration), &found.finding.actual);
                 continue;
             }
 
-            finding.expected += &offer_declaration(declaration, &name);
+            let mut finding = found.finding;
+            if self.context.may_declare(found.declaration, &found.name) {
+                finding.expected += &offer_declaration(found.declaration, &found.name);
+            }
             findings.push(finding);
         }
 
         findings
+    }
+
+    /// An operator cannot know every case, or which attributes select the key. The report tells
+    /// them instead.
+    fn is_only_noted(&self, found: &DeclarableFinding) -> bool {
+        let is_gap = found.may_lack_case || found.declaration == Declaration::SelectsKey;
+        if is_gap && self.context.has_minimal_cases() {
+            return true;
+        }
+        found.declaration != Declaration::NoEffect && self.traps_on_failure()
     }
 }

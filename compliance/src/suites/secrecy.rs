@@ -1,11 +1,13 @@
 //! Looks for secrets in a component's results and log, in two ways.
 //!
 //! - *Comparison.* Each call runs several times with different random secrets, and must have the
-//!   same output each time.
-//! - *Search.* The comparison is not enough for a component that uses the network: its service may
-//!   accept only the case file's secrets, and returns secrets of its own. So its output is also
-//!   searched for the *secrets* whose bytes it saw. Its errors, log and metadata are searched for
-//!   the *credentials* that it sent in `Authorization` headers.
+//!   same output each time. A key provider's metadata is exempt, because an envelope changes with the
+//!   secret that encrypts it. `provide/stretching` limits how metadata may depend on a passphrase.
+//! - *Search.* Metadata is searched for the *secrets* whose bytes the component saw, which include a
+//!   key that it made. The comparison is not enough for a component that uses the network either: its
+//!   service may accept only the case file's secrets, and returns secrets of its own. So all of its
+//!   output is searched. Its errors, log and metadata are also searched for the *credentials* that it
+//!   sent in `Authorization` headers.
 //!
 //! The calls use the case file's *main block*, that of `[provide]`, `[helper]` or `[ephemeral]`.
 //! [`variations`] makes a similar search in the case file's examples, with failing and altered
@@ -44,7 +46,7 @@ pub(super) const CHECKS: &[Check] = &[
 ];
 
 /// How many times each call runs with random secrets. This is enough to notice a leak of one bit.
-const RUNS: u8 = 12;
+pub(super) const RUNS: u8 = 12;
 
 /// How many times a difference must recur before it is attributed to the secrets, rather than to
 /// timestamps, nonces or the service.
@@ -59,6 +61,8 @@ const BROKEN_METADATA: [&str; 4] = [
 ];
 
 const EXPECTED: &str = "output that is independent of the secrets";
+
+const IN_METADATA: &str = "a secret in the metadata, which is stored unencrypted";
 
 fn check(context: &Context<'_>, channel: Channel) -> CheckResult {
     let subject = context.subject;
@@ -123,9 +127,9 @@ fn find_leak(
         .collect();
     let succeeded = original.succeeded || runs.iter().any(|run| run.seen.succeeded);
 
+    // A match does not count in text that is public anyway, such as a plain attribute.
+    let public = Public::new(settings, context.examples, &original.plain_outputs);
     if context.uses_network() {
-        // A match does not count in text that is public anyway, such as a plain attribute.
-        let public = Public::new(settings, context.examples, &original.plain_outputs);
         // A made-up secret such as `returned` may be a word of a constant message. If the component
         // shows that word even without knowing the secret, a match is only a note.
         let constant = LazyCell::new(|| call.constant_output(context, settings, channel));
@@ -160,6 +164,12 @@ fn find_leak(
         if leak.is_some() {
             return (leak, succeeded);
         }
+    } else if original
+        .secrets
+        .iter()
+        .any(|secret| original.has_in_metadata(&public, secret))
+    {
+        return (Some(Finding::new(name, EXPECTED, IN_METADATA)), succeeded);
     }
 
     (compare_runs(context, name, &runs, observe), succeeded)
@@ -183,15 +193,9 @@ fn compare_runs(
                 .all(|_| pair.iter().all(is_reproduced))
     };
 
-    let pair = runs
-        .windows(2)
-        .find(|pair| !pair[0].seen.matches(&pair[1].seen) && is_due_to_secrets(pair))?;
-    let place = match (&pair[0].seen.metadata, &pair[1].seen.metadata) {
-        (Some(first), Some(second)) if first != second => "metadata",
-        _ => "output",
-    };
-    let actual = format!("{place} that changes with the secrets");
-    Some(Finding::new(name, EXPECTED, actual))
+    runs.windows(2)
+        .any(|pair| !pair[0].seen.matches(&pair[1].seen) && is_due_to_secrets(pair))
+        .then(|| Finding::new(name, EXPECTED, "output that changes with the secrets"))
 }
 
 /// A call with random secrets.
@@ -202,7 +206,7 @@ struct Run {
 
 /// Replaces the secrets with random ones. They never repeat, because a component could recognize
 /// fixed ones and behave well only under test.
-fn with_random_secrets(run: u8, settings: &Settings) -> Settings {
+pub(super) fn with_random_secrets(run: u8, settings: &Settings) -> Settings {
     let mut generator = Mutator::random_source(RandomState::new().hash_one(run));
     let mut bytes = |length: usize| (0..length).map(|_| generator.byte()).collect::<Vec<_>>();
     // The length varies too, so that a component that shows only the length is caught.
@@ -369,7 +373,7 @@ impl Call {
                 }
 
                 // `made` describes how the key is derived, and does not contain the key.
-                let result = result.map(|key| format!("{:?} {}", key.metadata, key.made));
+                let result = result.map(|key| key.made);
                 seen.record(context, channel, result)
             }
             Self::Token { host } => seen.record(context, channel, subject.answer(settings, host)),
@@ -396,7 +400,7 @@ struct Observation {
     output: Vec<String>,
     /// A lease's outputs that are not marked secret.
     plain_outputs: Map<String, Value>,
-    /// A key provider's metadata, if it is part of `output`.
+    /// A key provider's metadata, if the channel is that of the results.
     metadata: Option<String>,
     /// The secrets that the component saw in plaintext.
     secrets: Vec<Vec<u8>>,
@@ -530,15 +534,13 @@ impl Observation {
         channel: Channel,
         excuse: &dyn Fn(&[u8]) -> bool,
     ) -> Option<String> {
-        let text = self.output.concat();
+        let text = self.output.concat() + self.metadata.as_deref().unwrap_or_default();
         let secret = context
             .until_timeout(&self.secrets)
             .find(|secret| public.is_leak(&text, secret) && !excuse(secret))?;
 
-        if let Some(metadata) = &self.metadata
-            && public.is_leak(metadata, secret)
-        {
-            return Some("a secret in the metadata, which is stored unencrypted".to_owned());
+        if self.has_in_metadata(public, secret) {
+            return Some(IN_METADATA.to_owned());
         }
 
         let output = self
@@ -551,6 +553,12 @@ impl Observation {
             _ if leak::resembles_word(secret) => leak::word_note("output that"),
             _ => "output that contains a secret".to_owned(),
         })
+    }
+
+    fn has_in_metadata(&self, public: &Public, secret: &[u8]) -> bool {
+        self.metadata
+            .as_ref()
+            .is_some_and(|metadata| public.is_leak(metadata, secret))
     }
 
     fn matches(&self, other: &Self) -> bool {

@@ -1,6 +1,7 @@
 //! A correct key provider with hooks that introduce one fault. Each file in `guests/` contains
 //! only its own fault.
 
+pub mod envelope;
 pub mod ephemeral;
 pub mod helper;
 pub mod kms;
@@ -10,9 +11,12 @@ pub mod named_key;
 pub mod network;
 pub mod remote_lease;
 pub mod tuned;
+pub mod wrapping;
 
 use keyhost_guest::derivation::{pbkdf2, xor};
 use keyhost_guest::handles::random_bytes;
+use keyhost_guest::kdf::hkdf;
+use keyhost_guest::secrets::{conceal_key, reveal};
 use keyhost_guest::{
     Attribute, AttributeType, Descriptor, Error, HashFunction, Key, Keys, Metadata,
 };
@@ -179,6 +183,13 @@ pub fn salt(metadata: &str) -> Result<Vec<u8>, Error> {
 /// [`Error::InvalidMetadata`] if the metadata has no valid salt.
 pub fn salt_of(stored: Option<String>) -> Result<Vec<u8>, Error> {
     stored.map_or_else(|| Ok(random_bytes(16)), |text| salt(&text))
+}
+
+/// A fast hash of 32 bytes. The caller needs the `secrets` grant.
+pub fn fast_hash(bytes: &[u8]) -> Vec<u8> {
+    // The host derives nothing from fewer than 16 bytes.
+    let input = conceal_key(&[bytes, &[0; 16]].concat());
+    reveal(&hkdf(&input, b"", b"", 32, HashFunction::Sha256))
 }
 
 /// Serializes a salt as metadata.

@@ -515,9 +515,9 @@ pub(crate) struct Compliance {
     /// Grant network access to this loopback server, which is {{mock}} in case files
     #[arg(long, value_name = "URL")]
     pub(crate) mock: Option<Mock>,
-    /// Treat warnings as failures
-    #[arg(long)]
-    pub(crate) strict: bool,
+    /// Has no effect. It is in the Makefiles and workflows of existing projects
+    #[arg(long, hide = true)]
+    strict: bool,
     /// Print the JSON Schema for case files and exit
     #[arg(long)]
     pub(crate) schema: bool,

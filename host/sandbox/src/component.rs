@@ -84,6 +84,7 @@ fn link(component: &Component, interface: &Interface) -> wasmtime::Result<Instan
     host_api::add_to_linker(&mut linker)?;
     if interface.imports_wasi() {
         wasi::add_to_linker(&mut linker)?;
+        host_api::random::add_to_linker(&mut linker)?;
     }
     if interface.imports_network() {
         host_api::http::add_to_linker(&mut linker)?;

@@ -7,6 +7,7 @@ pub(crate) mod http;
 mod keyvalue;
 mod log;
 mod outputs;
+pub(crate) mod random;
 mod secrets;
 
 use keyhost_policy::limits::Limit;

@@ -283,7 +283,7 @@ impl Client {
         let mut response = self.transport.send(request, deadline).await?;
 
         observer.response(response.status().as_u16());
-        if let Some(body) = observer.exchange(&text, response.body()) {
+        if let Some(body) = observer.exchange(&text, &response) {
             response
                 .headers_mut()
                 .insert(CONTENT_LENGTH, body.len().into());

@@ -13,9 +13,21 @@ pub trait Observer: Send + Sync {
     /// An HTTP request of the component got a response. May run on any thread.
     fn response(&self, status: u16);
 
-    /// Called with the bytes that `random-bytes` is about to return, which it may change.
+    /// Called with the bytes that `random-bytes` or `wasi:random/random` is about to return, which
+    /// it may change.
     #[doc(hidden)]
     fn random_bytes(&self, _bytes: &mut [u8]) {}
+
+    /// Called with the bytes that the component passes to `conceal-key`.
+    #[doc(hidden)]
+    fn chosen_key(&self, _key: &[u8]) {}
+
+    /// May replace a key of this length that the component is about to get from `reveal`, if that
+    /// key has gone through PBKDF2 or Argon2id at a sufficient cost.
+    #[doc(hidden)]
+    fn stretched_key(&self, _length: usize) -> Option<Vec<u8>> {
+        None
+    }
 
     /// Called with the credential of a request's `Authorization` header, which is redacted from
     /// then on. Runs on the thread that called the component, even if the request is never sent.
@@ -58,9 +70,9 @@ pub trait Observer: Send + Sync {
         false
     }
 
-    /// Called with the text of a request and the body of its response. May return another body.
+    /// Called with the text of a request and its response. May return another body.
     #[doc(hidden)]
-    fn exchange(&self, _request: &str, _body: &[u8]) -> Option<Vec<u8>> {
+    fn exchange(&self, _request: &str, _response: &http::Response<Vec<u8>>) -> Option<Vec<u8>> {
         None
     }
 

@@ -115,10 +115,7 @@ pub(super) fn maximum_lifetime(context: &Context<'_>) -> CheckResult {
 }
 
 pub(super) fn granted_duration(context: &Context<'_>) -> CheckResult {
-    let Some(duration) = context
-        .declared()
-        .and_then(|declared| declared.granted_duration.as_ref())
-    else {
+    let Some(duration) = &context.declared().granted_duration else {
         let may_have_grant = first_cycle(context)
             .is_ok_and(|cycle| cycle.is_remote && cycle.terms[0].ends_at.is_some());
         if may_have_grant {

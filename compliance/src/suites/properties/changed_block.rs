@@ -55,6 +55,7 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
         .map(|(name, finding)| DeclarableFinding {
             declaration: Declaration::SelectsKey,
             name: name.clone(),
+            may_lack_case: false,
             finding: suggest_second_identity(generated, changes, name, finding),
         });
     let mut findings: Vec<_> = changes.wrong_parameters.values().cloned().collect();
@@ -150,10 +151,7 @@ pub(crate) fn attributes_that_select_the_key(context: &Context<'_>) -> Vec<Strin
         .get()
         .into_iter()
         .flat_map(|changes| changes.attributes_that_lose_data());
-    let declared = context
-        .declared()
-        .into_iter()
-        .flat_map(|declared| declared.list(Declaration::SelectsKey));
+    let declared = context.declared().list(Declaration::SelectsKey);
     let names: BTreeSet<_> = seen.chain(declared).collect();
 
     context

@@ -161,6 +161,7 @@ fn other_responses(
                 declarable.push(DeclarableFinding {
                     declaration: Declaration::FixedFormat,
                     name: field.clone(),
+                    may_lack_case: false,
                     finding: Finding::new(case, INTACT, actual),
                 });
             }

@@ -97,10 +97,7 @@ fn note_gaps(generated: &Generated<'_>) {
 }
 
 fn unknown_declared_names(generated: &Generated<'_>) -> Vec<Finding> {
-    let Some(declared) = generated.context.declared() else {
-        return Vec::new();
-    };
-
+    let declared = generated.context.declared();
     let mut findings = Vec::new();
     for declaration in Declaration::OF_ATTRIBUTES {
         for name in declared.list(declaration) {
@@ -164,6 +161,7 @@ fn single_value(generated: &Generated<'_>, attribute: &Attribute) -> DeclarableF
     DeclarableFinding {
         declaration: Declaration::SingleValue,
         name: name.clone(),
+        may_lack_case: true,
         finding: generated.finding(main, "a valid case with another value", actual),
     }
 }
@@ -212,6 +210,7 @@ fn same_effect(
     Some(DeclarableFinding {
         declaration: Declaration::SameEffect,
         name: attribute.name.clone(),
+        may_lack_case: false,
         finding: generated.finding(second, "different effects", actual),
     })
 }

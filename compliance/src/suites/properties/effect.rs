@@ -7,25 +7,21 @@
 //!
 //! 1. [`without_effect`] drops each attribute whose effect is shown in any way, or that the case
 //!    file declares in `no_effect`.
-//! 2. [`check`] judges the rest. An unfinished search or a network key provider (one that sends its
-//!    own requests, unlike a KMS component) gets a note. An attribute of a failing example fails.
-//!    Otherwise [`doubt`] seeks a reason why the component may still be correct. Without one, the
-//!    attribute fails. With one, `apply_declarations` demands `no_effect`, or only notes it for a
-//!    version 1 case file, which has no declarations.
-
-use std::sync::atomic::Ordering;
+//! 2. [`check`] fails the rest, unless the search was unfinished. [`doubt`] seeks a reason why the
+//!    component may still be correct, which tells the author what to add.
 
 use keyhost_policy::descriptor::Attribute;
 use keyhost_policy::kind::PluginKind;
 
 use super::changed_block::changes_of_blocks;
-use super::{DeclarableFinding, Generated, offer_declaration};
+use super::{DeclarableFinding, Generated};
 use crate::case::{Answer, Declaration};
 use crate::check::{CheckResult, completed_cases};
 use crate::context::Context;
 use crate::generator::{Budget, Probe, Refusal, Trial, TrialBlock, unquoted};
-use crate::leak::{MINIMUM_LENGTH, contains_whole};
+use crate::leak::{MINIMUM_LENGTH, contains_whole, contains_word};
 use crate::mutate::Mutator;
+use crate::recording::{Observed, Recording};
 use crate::service::Variation;
 use crate::subject::Settings;
 use crate::suites::examples::{self, Effect};
@@ -36,6 +32,9 @@ const BUDGET: u64 = 1_000;
 
 /// How many blocks, and how many variants of the metadata, are tried for one attribute.
 const SAMPLES: usize = 100;
+
+/// How many families, and how many blocks of each, are replayed for one attribute.
+const REPLAYS: usize = 6;
 
 /// Only every so many of the metadata's mutations are tried, so that they reach more fields.
 const MUTATION_STEP: usize = 3;
@@ -84,9 +83,10 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
             continue;
         }
 
-        // The effect may need a secret or a response that the user's test server, the mock, lacks.
-        if probe.is_network_key_provider() {
-            context.note(&format!("not covered: the effect of `{name}`, because no other value was seen to change the key or the first request"));
+        if probe.is_network_key_provider() && changes_replay(generated, varied).is_none() {
+            context.note(&format!(
+                "not covered: the effect of `{name}`, because no call to the service could be repeated"
+            ));
             continue;
         }
 
@@ -99,33 +99,14 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
         }
 
         let share = budget.share(idle.len() - position);
-        let doubt = doubt(generated, &share, varied);
-
-        // With `Harness::allowing_gaps`, a failure here is only a warning, because another case
-        // might show the effect. No case excuses a required attribute that is certainly ignored.
-        // The suite sees all requests of a KMS component, so it is certain even with a doubt.
-        let is_certain = doubt.is_none() || probe.is_kms();
-        if varied.attribute.required && is_certain {
-            let flag = &context.recorded.ignores_required_attribute;
-            flag.store(true, Ordering::Relaxed);
-        }
-
-        if let Some(doubt) = doubt {
-            declarable.push(DeclarableFinding {
-                declaration: Declaration::NoEffect,
-                name: name.clone(),
-                finding: generated.finding(block, expected, format!("`{name}` {doubt}")),
-            });
-        } else {
-            let actual = format!(
-                "`{name}` is accepted and then ignored, so a user who sets it gets nothing"
-            );
-            let mut expected = expected.to_owned();
-            if context.declared().is_some() {
-                expected += &offer_declaration(Declaration::NoEffect, name);
-            }
-            findings.push(generated.finding(block, &expected, actual));
-        }
+        let reason = doubt(generated, &share, varied)
+            .unwrap_or("is accepted and then ignored, so a user who sets it gets nothing");
+        declarable.push(DeclarableFinding {
+            declaration: Declaration::NoEffect,
+            name: name.clone(),
+            may_lack_case: needs_examples(probe),
+            finding: generated.finding(block, expected, format!("`{name}` {reason}")),
+        });
     }
 
     findings.extend(generated.apply_declarations(declarable));
@@ -174,10 +155,12 @@ fn without_effect<'a>(
     // `is_shown_or_declared`, which may run the edits of `generated/changed-block`.
     let context = generated.context;
     let proofs = Budget::new(generated.probe, BUDGET);
-    idle.retain(|VariedAttribute { attribute, .. }| {
+    idle.retain(|varied| {
+        let attribute = varied.attribute;
         let is_proved = is_proved_by_case(generated, &proofs, attribute)
             || ExampleSecret::all(context, &attribute.name).any(|secret| secret.affects_requests())
-            || is_in_later_request(context, attribute);
+            || is_in_later_request(context, attribute)
+            || changes_replay(generated, varied) == Some(true);
         !is_proved
     });
     idle
@@ -200,10 +183,69 @@ fn is_shown_or_declared(generated: &Generated<'_>, varied: &VariedAttribute<'_>)
     needs_examples(generated.probe) && examples::effect(context, name) == Effect::Shown
 }
 
-/// Whether the value in the case file's main block is in any request but the first, which may be a
-/// login. Offline blocks never get that far.
+/// Whether another value changes what a key provider does, if everything else is as in a
+/// [`Recording`]. That shows the requests after a login, and how an envelope protects its key.
+/// `None` if no call could be repeated.
+fn changes_replay(generated: &Generated<'_>, varied: &VariedAttribute<'_>) -> Option<bool> {
+    let Generated { context, probe, .. } = generated;
+    let is_opaque = probe.uses_network() || probe.sees_secrets();
+    if probe.kind() != PluginKind::KeyProvider || probe.is_kms() || !is_opaque {
+        return None;
+    }
+
+    let mut has_effect = None;
+    for family in generated.blocks.families(varied.index).take(REPLAYS) {
+        let mut blocks = family
+            .iter()
+            .flat_map(|trial| trial.block.settings(probe.descriptor));
+        let Some(original) = blocks.next() else {
+            continue;
+        };
+        let others: Vec<_> = blocks.take(REPLAYS).collect();
+
+        for recording in Recording::of_round_trip(context, &original) {
+            let usual = recording.replay(context);
+            if usual.key.is_err()
+                || shows_effect(varied.attribute, &usual, &recording.replay(context))
+            {
+                continue;
+            }
+
+            for settings in context.until_timeout(&others) {
+                let changed = recording.with_settings(settings).replay(context);
+                if shows_effect(varied.attribute, &usual, &changed) {
+                    return Some(true);
+                }
+            }
+            has_effect = Some(false);
+        }
+    }
+    has_effect
+}
+
+fn shows_effect(attribute: &Attribute, usual: &Observed, changed: &Observed) -> bool {
+    if changed.other_requests(usual).next().is_some() {
+        return true;
+    }
+    if changed.key.is_err() {
+        return false;
+    }
+
+    // An envelope's data key is random, so its other attributes change only how that key is wrapped.
+    let changes_wrapping = if attribute.kind.is_hidden() {
+        changed.metadata() != usual.metadata()
+    } else {
+        changed.secrets != usual.secrets
+    };
+    changes_wrapping
+        || changed.has_other_key(usual)
+        || changed.requests.len() != usual.requests.len()
+}
+
+/// Whether the value in the main block of a helper or lease is in any request but the first, which
+/// may be a login. Offline blocks never get that far.
 fn is_in_later_request(context: &Context<'_>, attribute: &Attribute) -> bool {
-    if !context.uses_network() {
+    if !context.uses_network() || context.subject.kind() == PluginKind::KeyProvider {
         return false;
     }
     let Ok(settings) = context.main_block() else {
@@ -234,9 +276,7 @@ fn is_in_later_request(context: &Context<'_>, attribute: &Attribute) -> bool {
 fn send_requests(context: &Context<'_>, settings: &Settings) {
     let subject = context.subject;
     match subject.kind() {
-        PluginKind::KeyProvider => {
-            let _ = subject.decide(settings, None);
-        }
+        PluginKind::KeyProvider => {}
         PluginKind::EphemeralResource => {
             let is_seeded = false;
             if let Ok(resource) = subject.ephemeral(settings, is_seeded) {
@@ -254,13 +294,6 @@ fn send_requests(context: &Context<'_>, settings: &Settings) {
             }
         }
     }
-}
-
-fn contains_word(text: &str, word: &str) -> bool {
-    text.match_indices(word).any(|(at, _)| {
-        !text[..at].ends_with(char::is_alphanumeric)
-            && !text[at + word.len()..].starts_with(char::is_alphanumeric)
-    })
 }
 
 /// Whether a `[[metadata]]` case passes, and would fail with another accepted value of the
@@ -314,7 +347,9 @@ fn doubt(
     let probe = generated.probe;
     let description = varied.attribute.description.to_lowercase();
 
-    Some(if probe.uses_network() {
+    Some(if probe.is_network_key_provider() {
+        "changes no request and no key"
+    } else if probe.uses_network() {
         "has no effect on the requests that the component sends before its first response"
     } else if changes_remarks(generated, varied) {
         "changes only the metadata or a message, not the key, request, token or lease"

@@ -5,8 +5,8 @@
 //! then notice that all states and plans share one key.
 //!
 //! A constant key can be right, because a service may have only one. So two equal keys fail a
-//! provider only with evidence that they were meant to differ: it sends the key to its service, or
-//! it stores a salt of its own.
+//! network provider only with evidence that they were meant to differ: it sends the key to its
+//! service, or it stores a salt of its own. Any other provider must state its constant key.
 
 use serde_json::Value;
 
@@ -14,8 +14,11 @@ use super::finding;
 use crate::check::Finding;
 use crate::context::Context;
 use crate::leak::{MINIMUM_LENGTH, contains_whole};
+use crate::recording::Recording;
 use crate::service::{Traffic, Variation};
 use crate::subject::{Provided, Settings};
+
+const NEW_SALT: &str = "a new salt from the host's random bytes in each call, or `encryption_key` in [provide] if the key is meant to be constant";
 
 const NOTE: &str = "two new keys were equal, so all states and plans share one key; use a new salt for each, or state the key as `encryption_key` in [provide] if this is intended";
 
@@ -48,6 +51,13 @@ pub(super) fn check(context: &Context<'_>, first: &Provided) -> Option<Finding> 
         return None;
     }
 
+    if stores_random_bytes(context, &settings) {
+        return Some(finding(
+            "a key that depends on the stored salt, or `encryption_key` in [provide] if the key is meant to be constant",
+            "the same key twice, although the metadata has new random bytes",
+        ));
+    }
+
     // The block takes a key from another provider. The case file fixes that input, but in real use
     // it can be new each time.
     if !settings.keys.is_empty() {
@@ -56,16 +66,32 @@ pub(super) fn check(context: &Context<'_>, first: &Provided) -> Option<Finding> 
 
     if stores_own_salt(context, &settings, &second, &traffic) {
         return Some(finding(
-            "a new salt from the host's random bytes in each call, or `encryption_key` in [provide] if the key is meant to be constant",
+            NEW_SALT,
             "the same key twice, because the salt in the metadata never changes",
         ));
     }
 
-    // The suite cannot tell whether the service has only this key, so it asks the author.
-    if context.uses_network() {
-        context.note(NOTE);
+    if !context.uses_network() {
+        return Some(finding(
+            NEW_SALT,
+            "the same key twice, so all states and plans share one key",
+        ));
     }
+
+    // The suite cannot tell whether the service has only this key, so it asks the author.
+    context.note(NOTE);
     None
+}
+
+/// Whether the metadata has random bytes from the host, which shows that each key was meant to differ.
+fn stores_random_bytes(context: &Context<'_>, settings: &Settings) -> bool {
+    Recording::new(context, settings, None).is_ok_and(|(_, observed)| {
+        let metadata = observed.metadata().unwrap_or_default();
+        observed
+            .draws
+            .iter()
+            .any(|bytes| bytes.len() >= MINIMUM_LENGTH && contains_whole(metadata, bytes))
+    })
 }
 
 /// Whether the provider only passes on a key from its block: a secret, or another provider's key.

@@ -63,15 +63,14 @@ pub(super) fn is_missing(usual: &Run, varied: &Run) -> bool {
 /// whether another empty field means that nothing was issued. The declaration names no response, so
 /// it applies to that field in each.
 fn is_revocable_without(original: &Original<'_>, field: &Field) -> bool {
-    if let Some(declared) = original.context.declared() {
-        if declared.no_revocation {
-            return false;
-        }
-        if let Some(duration) = &declared.granted_duration
-            && duration.field == field.name
-        {
-            return true;
-        }
+    let declared = original.context.declared();
+    if declared.no_revocation {
+        return false;
+    }
+    if let Some(duration) = &declared.granted_duration
+        && duration.field == field.name
+    {
+        return true;
     }
 
     is_secret_output(&original.run, field) && !affects_closing(original, field)

@@ -27,34 +27,42 @@ pub(crate) fn run(global: &Global, command: &Compliance) -> anyhow::Result<()> {
         return files::print_json(&CaseFile::schema());
     }
 
-    let results = test(global, command)?;
+    let results = test(global, command).inspect_err(|error| report_error(command, error))?;
     write_report(command, &results)?;
     for crash in results.iter().filter_map(|tested| tested.crash.as_ref()) {
         stderr::note(&format!("\n{crash}\n"));
     }
 
-    if results.iter().any(lacks_only_cases) {
-        stderr::help(
-            "an author's case file must be complete; to test someone else's file with fewer cases, pin it in a `component` block and pass its type",
-        );
+    if let Some(report) = results.iter().find(|report| lacks_only_cases(report)) {
+        stderr::help(match report.block_grants() {
+            None => {
+                "an author's case file must be complete; to test someone else's file with fewer cases, pin it in a `component` block and pass its type"
+            }
+            Some(_) => {
+                "ask the publisher for the missing cases; meanwhile, test the component by its type with --cases, or pin a copy of its file"
+            }
+        });
     }
 
     if results.iter().any(|tested| tested.result.is_err()) {
         return Err(NotCompliant::Refused.into());
     }
-    if !results.iter().all(|tested| tested.passed(command.strict)) {
+    if !results.iter().all(Report::passed) {
         return Err(NotCompliant::Failed.into());
     }
     Ok(())
 }
 
-/// Whether a file failed only because its case file has gaps.
-fn lacks_only_cases(report: &Report) -> bool {
-    let failed = report.failed_checks(false);
-    report.block_grants().is_none()
-        && report.cases_sha256.is_some()
-        && !failed.is_empty()
-        && failed.iter().all(|id| id.starts_with("completeness/"))
+/// Whether a component failed only for cases that an operator's case file need not have.
+pub(super) fn lacks_only_cases(report: &Report) -> bool {
+    let is_optional = |id: &&str| match id.split_once('/') {
+        Some(("completeness", "case-file" | "provide" | "helper" | "ephemeral")) => false,
+        Some(("completeness", _) | ("examples", "attributes")) => true,
+        _ => false,
+    };
+
+    let failed = report.failed_checks();
+    !failed.is_empty() && failed.iter().all(is_optional)
 }
 
 /// Runs the selected checks on each component.
@@ -193,39 +201,60 @@ fn flags_with(command: &Compliance, grants: &[&str]) -> Vec<String> {
 /// Writes the report in the chosen format.
 fn write_report(command: &Compliance, results: &[Report]) -> anyhow::Result<()> {
     let coloured = command.output.is_none() && color::is_enabled(&std::io::stdout());
-    let strict = command.strict;
 
     let pretty = |value: Value| format!("{value:#}\n");
     let report = match command.format {
-        ReportFormat::Text => text::render(results, strict, coloured),
-        ReportFormat::Json => pretty(json::render(results, strict)),
-        ReportFormat::Junit => junit::render(results, strict)?,
-        ReportFormat::Markdown => markdown::render(results, strict),
+        ReportFormat::Text => text::render(results, coloured),
+        ReportFormat::Json => pretty(json::render(results)),
+        ReportFormat::Junit => junit::render(results)?,
+        ReportFormat::Markdown => markdown::render(results),
         ReportFormat::InToto => results
             .iter()
             .map(|tested| pretty(predicate(command, tested)))
             .collect(),
     };
 
-    let path = command.output.as_deref().unwrap_or(Path::new("-"));
+    let path = report_path(command);
     files::publish(path, report.as_bytes())?;
 
     if command.format != ReportFormat::Text || !files::is_standard_stream(path) {
         // A CI job's log would otherwise not say what failed, or why.
         for tested in results {
-            if !tested.passed(strict) {
-                stderr::note(&failure(command, tested));
+            if !tested.passed() {
+                stderr::note(&failure(tested));
             }
         }
     }
     Ok(())
 }
 
-/// A component's findings, and a line that names the checks that it failed.
-fn failure(command: &Compliance, report: &Report) -> String {
-    let findings = text::plain_findings(slice::from_ref(report), command.strict);
+/// Writes a JUnit report for a run that tested nothing. A CI system would otherwise show no
+/// failure, or the results of an earlier run.
+fn report_error(command: &Compliance, error: &anyhow::Error) {
+    // The run may have ended before it knew its inputs, so it replaces only another report.
+    let path = report_path(command);
+    let is_other_file = !files::is_standard_stream(path)
+        && path.is_file()
+        && !files::read(path).is_ok_and(|bytes| bytes.starts_with(b"<?xml"));
+    if command.format != ReportFormat::Junit || is_other_file {
+        return;
+    }
 
-    let checks = report.failed_checks(command.strict);
+    // The caller reports `error`, which matters more than a failure to write.
+    if let Ok(report) = junit::render_error(crate::error::explain(error).sanitized_line()) {
+        let _ = files::publish(path, report.as_bytes());
+    }
+}
+
+fn report_path(command: &Compliance) -> &Path {
+    command.output.as_deref().unwrap_or(Path::new("-"))
+}
+
+/// A component's findings, and a line that names the checks that it failed.
+fn failure(report: &Report) -> String {
+    let findings = text::plain_findings(slice::from_ref(report));
+
+    let checks = report.failed_checks();
     let reason = if checks.is_empty() {
         "could not be tested".to_owned()
     } else {
@@ -251,5 +280,5 @@ fn predicate(command: &Compliance, report: &Report) -> Value {
     if let Some(responses) = report.responses {
         settings["responses"] = responses.name().into();
     }
-    in_toto::render(report, command.strict, &inputs, &settings)
+    in_toto::render(report, &inputs, &settings)
 }

@@ -32,7 +32,7 @@ fn manifest(path: &str) -> String {
         .to_string()
 }
 
-/// The checks that failed or warned in a JSON report, by component.
+/// The checks that failed in a JSON report, by component.
 fn failed_checks(report: &str) -> BTreeMap<String, BTreeSet<String>> {
     let report: Value = serde_json::from_str(report).expect("JSON");
     let components = report["components"].as_array().expect("components").iter();
@@ -46,7 +46,7 @@ fn failed_checks_of(component: &Value) -> BTreeSet<String> {
     let checks = component["checks"].as_array().expect("checks");
     checks
         .iter()
-        .filter(|check| check["outcome"] == "failed" || check["outcome"] == "warning")
+        .filter(|check| check["outcome"] == "failed")
         .map(|check| check["id"].as_str().expect("id").to_owned())
         .collect()
 }
@@ -169,7 +169,7 @@ const ROWS: [Row; 34] = [
         None,
         "hostile-metadata/typed-answer",
     ),
-    ("secret_in_salt", None, "secrecy/answers"),
+    ("secret_in_salt", None, "provide/stretching"),
     ("secret_in_error", None, "secrecy/answers"),
     ("secret_in_log", None, "secrecy/log"),
     ("much_memory", None, "limits/memory"),
@@ -240,7 +240,11 @@ const EPHEMERAL_ROWS: [Row; 15] = [
 #[test]
 fn every_check_that_a_guest_can_fail_has_a_guest_that_fails_it() {
     // The failures of these checks are tested in `transcripts/compliance/compliance.md`.
-    let elsewhere = ["completeness/case-file", "completeness/valid-metadata"];
+    let elsewhere = [
+        "completeness/case-file",
+        "completeness/known-key",
+        "completeness/valid-metadata",
+    ];
     let rows = ROWS.iter().chain(&HELPER_ROWS).chain(&EPHEMERAL_ROWS);
     let failed: BTreeSet<_> = rows.map(|(_, _, id)| *id).chain(elsewhere).collect();
     let transcripts = [
@@ -249,6 +253,7 @@ fn every_check_that_a_guest_can_fail_has_a_guest_that_fails_it() {
         include_str!("../transcripts/compliance/compliance-against.md"),
         include_str!("../transcripts/compliance/compliance-examples.md"),
         include_str!("../transcripts/compliance/compliance-leases.md"),
+        include_str!("../transcripts/compliance/compliance-own-keys.md"),
         include_str!("../transcripts/compliance/compliance-services.md"),
         include_str!("../transcripts/authoring/secret-store-guide.md"),
     ]
@@ -260,7 +265,6 @@ fn every_check_that_a_guest_can_fail_has_a_guest_that_fails_it() {
         .map(|check| check.id)
         .filter(|id| !failed.contains(id))
         .filter(|id| !transcripts.contains(&format!("FAILED {id} of")))
-        .filter(|id| !transcripts.contains(&format!("WARNING {id} of")))
         .collect();
     assert!(uncovered.is_empty(), "{uncovered:?}");
 }
@@ -387,7 +391,7 @@ fn a_failed_assertion_of_the_library_shows_the_report() {
 #[test]
 fn the_library_does_not_pass_a_missing_component() {
     let report = Harness::new().expect("harness").test("missing.wasm");
-    assert!(!report.passed(false));
+    assert!(!report.passed());
     assert!(
         report
             .to_string()

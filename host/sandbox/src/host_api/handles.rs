@@ -16,9 +16,7 @@ impl Host for State {
         self.meter.spend(Limit::Memory, 2 * u64::from(length))?;
 
         let mut bytes = self.random.bytes(length as usize)?;
-        if let Some(observer) = &self.sandbox.observer {
-            observer.random_bytes(&mut bytes);
-        }
+        self.observe_random(&mut bytes);
 
         self.random_outputs.insert(bytes.clone());
         Ok(bytes)

@@ -7,7 +7,7 @@ use wasmtime::format_err;
 
 use crate::bindings::imports::keyhost::plugin::secrets::Host;
 use crate::call_state::State;
-use crate::recipe::{Key, Operation, Text, TextStep};
+use crate::recipe::{Key, Operation, Recipe, Text, TextStep};
 
 impl Host for State {
     fn reveal(&mut self, key: Resource<Key>) -> wasmtime::Result<Vec<u8>> {
@@ -20,7 +20,15 @@ impl Host for State {
 
         let work = self.recipe.work(key);
         self.meter.spend(Limit::KeyDerivation, work)?;
-        let secret = reveal(&self.recipe, key)?;
+        let replacement = self
+            .sandbox
+            .observer
+            .as_ref()
+            .and_then(|observer| observer.stretched_key(stretched_length(&self.recipe, key)?));
+        let secret = match replacement {
+            Some(bytes) => Secret::new(bytes),
+            None => reveal(&self.recipe, key)?,
+        };
         self.meter.spend(Limit::SecretBytes, secret.len() as u64)?;
 
         self.note_visible(&secret);
@@ -30,6 +38,9 @@ impl Host for State {
     fn conceal_key(&mut self, bytes: Vec<u8>) -> wasmtime::Result<Resource<Key>> {
         self.count_call()?;
         self.meter.check(Limit::KeyLength, bytes.len() as u64)?;
+        if let Some(observer) = &self.sandbox.observer {
+            observer.chosen_key(&bytes);
+        }
 
         let index = self.conceal(bytes)?;
         self.add_key(Operation::Concealed(index), 0)
@@ -61,4 +72,20 @@ impl State {
         self.recipe.concealed.push(secret);
         Ok(self.recipe.concealed.len() - 1)
     }
+}
+
+/// The length of a key, if it depends on a result of PBKDF2 or Argon2id at a sufficient cost.
+fn stretched_length(recipe: &Recipe, key: Key) -> Option<usize> {
+    let mut lengths: Vec<Option<usize>> = Vec::new();
+    for operation in &recipe.operations[..=key.index()] {
+        lengths.push(match operation {
+            Operation::Derive { input, kdf, .. } => {
+                let is_strong = kdf.algorithm.stretches() && kdf.algorithm.shortfall().is_none();
+                (is_strong || lengths[input.index()].is_some()).then_some(kdf.length as usize)
+            }
+            Operation::Xor(a, b) => lengths[a.index()].or(lengths[b.index()]),
+            Operation::Given(_) | Operation::Concealed(_) => None,
+        });
+    }
+    lengths[key.index()]
 }

@@ -87,9 +87,11 @@ pub(super) fn run_suite(
             files::print(format!("Key for {whose} test block: {recipe}\n"))?;
         }
 
-        let fails_on_warnings = false;
+        if compliance::lacks_only_cases(&tested) {
+            help = "ask the publisher for the missing cases, or pass a case file of your own with --cases, which may have fewer";
+        }
         ensure!(
-            tested.passed(fails_on_warnings),
+            tested.passed(),
             message!("the component failed the compliance suite", help = "{help}")
         );
 
@@ -148,7 +150,6 @@ fn summarize(report: &Report) -> anyhow::Result<String> {
         let (label, findings): (_, &[_]) = match &result.outcome {
             Outcome::Passed(_) if !result.check.tests_component => continue,
             Outcome::Passed(_) => ("passed", &[]),
-            Outcome::Warned(findings) => ("warned", findings),
             Outcome::Failed(findings) => ("failed", findings.get(..1).unwrap_or_default()),
             Outcome::NotApplicable(_) => ("not applicable", &[]),
             Outcome::Skipped(_) => ("skipped", &[]),
@@ -189,7 +190,7 @@ fn summarize(report: &Report) -> anyhow::Result<String> {
 /// Counts the outcomes, as in `12 passed, 1 skipped`.
 fn tally(labels: &[&str]) -> String {
     let mut counts = Vec::new();
-    for label in ["passed", "warned", "failed", "skipped", "not applicable"] {
+    for label in ["passed", "failed", "skipped", "not applicable"] {
         let count = labels.iter().filter(|other| **other == label).count();
         if count > 0 {
             counts.push(format!("{count} {label}"));

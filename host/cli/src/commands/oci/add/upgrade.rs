@@ -283,8 +283,7 @@ fn judge_upgrade(
             ));
             Ok(())
         }
-        // Any other finding forbids the replacement, even one that the suite only warns about.
-        Outcome::Failed(findings) | Outcome::Warned(findings) => {
+        Outcome::Failed(findings) => {
             let causes = findings.iter().map(|finding| {
                 describe_generated(finding)
                     .unwrap_or_else(|| message!("{}: {}", finding.case, finding.actual))

@@ -1,0 +1,252 @@
+//! Records a key provider's call, and repeats it with one change.
+//!
+//! A provider that computes its own key hides from the host what that key depends on. But a call has
+//! few inputs: the block, the metadata, the host's random bytes, the clock and the service's
+//! responses. A [`Recording`] holds all of them, so a replay gives the same result without a server.
+//! A check changes one input, and sees whether the key or a request follows.
+
+use std::sync::Arc;
+
+use http::Response;
+use keyhost::clock::WallClock;
+use keyhost::lone_component::Provided;
+use keyhost_sandbox::observer::Observer;
+use parking_lot::Mutex;
+
+use crate::context::{Context, with_decryption_keys};
+use crate::mutate::Mutator;
+use crate::simulation;
+use crate::skip::Skip;
+use crate::subject::{Failure, Settings};
+
+/// The inputs of a call.
+#[derive(Clone)]
+pub(crate) struct Recording {
+    pub(crate) settings: Settings,
+    pub(crate) metadata: Option<String>,
+    /// The responses, in the order of the requests. A request gets its response whatever it says.
+    pub(crate) responses: Vec<Response<Vec<u8>>>,
+    /// The first bytes that `random-bytes` and `wasi:random` return.
+    pub(crate) random: Vec<u8>,
+    /// The seed of any further random bytes.
+    pub(crate) seed: u64,
+    /// The Unix time, which stands still.
+    pub(crate) time: u64,
+    /// Whether `reveal` returns a constant for a key that a strong KDF has derived. A result that
+    /// still follows a passphrase has then bypassed that KDF.
+    pub(crate) hides_stretched_keys: bool,
+}
+
+/// What a call did.
+pub(crate) struct Observed {
+    pub(crate) key: Result<Provided, Failure>,
+    /// The URL, headers and body of each request.
+    pub(crate) requests: Vec<String>,
+    pub(crate) responses: Vec<Response<Vec<u8>>>,
+    /// The result of each call for random bytes.
+    pub(crate) draws: Vec<Vec<u8>>,
+    /// The bytes that the component passed to `conceal-key`.
+    pub(crate) chosen: Vec<Vec<u8>>,
+    /// Every secret that the component read or concealed.
+    pub(crate) secrets: Vec<Vec<u8>>,
+}
+
+impl Recording {
+    /// Calls the provider with its real service and real random bytes. Skips the check if that gives
+    /// no key, which other checks report.
+    pub(crate) fn new(
+        context: &Context<'_>,
+        settings: &Settings,
+        metadata: Option<&str>,
+    ) -> Result<(Self, Observed), Skip> {
+        let observed = observe(context, settings, metadata, None);
+        if let Err(failure) = &observed.key {
+            return Err(Skip::Blocked(format!(
+                "the provider returned no key: {}",
+                failure.message
+            )));
+        }
+
+        let recording = Self {
+            settings: settings.clone(),
+            metadata: metadata.map(str::to_owned),
+            responses: observed.responses.clone(),
+            random: observed.draws.concat(),
+            seed: context.options.seed,
+            time: WallClock::system().seconds(),
+            hides_stretched_keys: false,
+        };
+        Ok((recording, observed))
+    }
+
+    /// Records a request for a new key, and then one for the key of its metadata, as far as they
+    /// succeed.
+    pub(crate) fn of_round_trip(context: &Context<'_>, settings: &Settings) -> Vec<Self> {
+        let Ok((writing, written)) = Self::new(context, settings, None) else {
+            return Vec::new();
+        };
+
+        let mut recordings = vec![writing];
+        if let Ok((reading, _)) =
+            Self::new(context, &with_decryption_keys(settings), written.metadata())
+        {
+            recordings.push(reading);
+        }
+        recordings
+    }
+
+    pub(crate) fn with_settings(&self, settings: &Settings) -> Self {
+        Self {
+            settings: settings.clone(),
+            ..self.clone()
+        }
+    }
+
+    pub(crate) fn replay(&self, context: &Context<'_>) -> Observed {
+        observe(
+            context,
+            &self.settings,
+            self.metadata.as_deref(),
+            Some(self.clone()),
+        )
+    }
+
+    /// The replay that changed ones are compared with. Skips the check if it gives no key.
+    pub(crate) fn replay_unchanged(&self, context: &Context<'_>) -> Result<Observed, Skip> {
+        let observed = self.replay(context);
+        match &observed.key {
+            Ok(_) => Ok(observed),
+            Err(failure) => Err(Skip::Blocked(format!(
+                "the provider rejects recorded responses: {}",
+                failure.message
+            ))),
+        }
+    }
+}
+
+impl Observed {
+    pub(crate) fn metadata(&self) -> Option<&str> {
+        self.key.as_ref().ok()?.metadata.as_deref()
+    }
+
+    /// Whether both calls gave a key, and those are derived differently. Neither is computed.
+    pub(crate) fn has_other_key(&self, usual: &Self) -> bool {
+        match (&self.key, &usual.key) {
+            (Ok(key), Ok(usual)) => key.outline().digest != usual.outline().digest,
+            _ => false,
+        }
+    }
+
+    /// The requests that differ from the `usual` one in their position.
+    pub(crate) fn other_requests<'a>(&'a self, usual: &'a Self) -> impl Iterator<Item = &'a str> {
+        self.requests
+            .iter()
+            .zip(&usual.requests)
+            .filter(|(request, usual)| request != usual)
+            .map(|(request, _)| request.as_str())
+    }
+}
+
+fn observe(
+    context: &Context<'_>,
+    settings: &Settings,
+    metadata: Option<&str>,
+    replayed: Option<Recording>,
+) -> Observed {
+    let player = Arc::new(Player {
+        replayed,
+        events: Mutex::default(),
+    });
+    let subject = context.subject;
+    let key = subject.request_observed(subject.component(), player.clone(), settings, metadata);
+
+    let events = std::mem::take(&mut *player.events.lock());
+    Observed {
+        key,
+        requests: events.requests,
+        responses: events.responses,
+        draws: events.draws,
+        chosen: events.chosen,
+        secrets: events.secrets,
+    }
+}
+
+/// Watches one call. In a replay, it also supplies the inputs.
+struct Player {
+    replayed: Option<Recording>,
+    events: Mutex<Events>,
+}
+
+#[derive(Default)]
+struct Events {
+    requests: Vec<String>,
+    responses: Vec<Response<Vec<u8>>>,
+    /// How many recorded responses have been used.
+    answered: usize,
+    draws: Vec<Vec<u8>>,
+    /// The total length of `draws`.
+    drawn: usize,
+    chosen: Vec<Vec<u8>>,
+    secrets: Vec<Vec<u8>>,
+}
+
+/// How many random bytes of one call are recorded. No limit counts those of `wasi:random`.
+const MAXIMUM_RANDOM: usize = 64 << 10;
+
+impl Observer for Player {
+    fn secret(&self, secret: &[u8]) {
+        self.events.lock().secrets.push(secret.to_vec());
+    }
+
+    fn response(&self, _: u16) {}
+
+    fn chosen_key(&self, key: &[u8]) {
+        self.events.lock().chosen.push(key.to_vec());
+    }
+
+    fn stretched_key(&self, length: usize) -> Option<Vec<u8>> {
+        let recording = self.replayed.as_ref()?;
+        let constant = || (1..=u8::MAX).cycle().take(length).collect();
+        recording.hides_stretched_keys.then(constant)
+    }
+
+    fn random_bytes(&self, bytes: &mut [u8]) {
+        let mut events = self.events.lock();
+        if bytes.is_empty() || events.drawn + bytes.len() > MAXIMUM_RANDOM {
+            return;
+        }
+
+        if let Some(recording) = &self.replayed {
+            let seed = recording.seed ^ ((events.drawn as u64) << 32);
+            let mut generator = Mutator::random_source(seed);
+            for (position, byte) in (events.drawn..).zip(bytes.iter_mut()) {
+                let generated = generator.byte();
+                *byte = recording.random.get(position).copied().unwrap_or(generated);
+            }
+        }
+
+        events.drawn += bytes.len();
+        events.draws.push(bytes.to_vec());
+    }
+
+    fn simulated_time(&self) -> Option<u64> {
+        Some(self.replayed.as_ref()?.time)
+    }
+
+    fn simulate(&self, _: &http::Request<Vec<u8>>) -> Response<Vec<u8>> {
+        let mut events = self.events.lock();
+        let response = self
+            .replayed
+            .as_ref()
+            .and_then(|recording| recording.responses.get(events.answered));
+        events.answered += 1;
+        response.cloned().unwrap_or_else(simulation::not_found)
+    }
+
+    fn exchange(&self, request: &str, response: &Response<Vec<u8>>) -> Option<Vec<u8>> {
+        let mut events = self.events.lock();
+        events.requests.push(request.to_owned());
+        events.responses.push(response.clone());
+        None
+    }
+}

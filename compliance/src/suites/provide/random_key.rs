@@ -1,0 +1,246 @@
+//! `provide/random-key`: checks a key that the component makes itself, such as a data key that it has
+//! a service wrap.
+//!
+//! A key is the component's *own* if it follows the host's random bytes or the clock while the
+//! service's responses stay the same, or if the component sends it to the service. If the host
+//! derives the key, the bytes that the component supplies for that are judged instead.
+//!
+//! A sample of new keys shows a buffer that is only partly filled, or a small seed. It cannot show a
+//! seed of 32 bits, so the check also counts the random bytes that change the key. Counting those
+//! that the component requests is not enough, because a language runtime requests some for itself.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use keyhost::lone_component::DerivedKeys;
+use rayon::prelude::*;
+
+use super::finding;
+use crate::check::{CheckResult, Finding, completed, not_applicable};
+use crate::context::Context;
+use crate::leak::{MINIMUM_LENGTH, contains_whole};
+use crate::recording::{Observed, Recording};
+use crate::skip::Skip;
+
+/// With this many, a correct key has a constant bit in fewer than one of 2^50 runs.
+const SAMPLES: u64 = 64;
+
+/// How many of the host's random bytes a key must depend on.
+const MINIMUM_RANDOM_BYTES: usize = 16;
+
+/// The delays, in seconds, after which a call is repeated to see whether its key follows the clock.
+const DELAYS: [u64; 2] = [1, 86_400];
+
+const EXPECTED: &str = "a key that is filled entirely from `random-bytes` or `wasi:random/random`, not from a clock or a seeded generator";
+
+pub(super) fn check(context: &Context<'_>) -> CheckResult {
+    let (settings, _) = context.request_new_key()?;
+    let (mut recording, live) = Recording::new(context, &settings, None)?;
+    // This saves a slow derivation in each of the many replays.
+    recording.hides_stretched_keys = true;
+
+    let own = own_parts(context, &recording, &live);
+    if own.is_empty() {
+        return not_applicable("the component does not make the key itself");
+    }
+
+    let maker = KeyMaker {
+        context,
+        // A provider may verify that its service has wrapped this very key.
+        can_replay: with_seed(&recording, 0).replay(context).key.is_ok(),
+        recording,
+        own,
+    };
+    let keys: Option<Vec<_>> = (0..SAMPLES)
+        .into_par_iter()
+        .map(|number| maker.sample(number))
+        .collect();
+    let keys = keys.ok_or_else(|| Skip::blocked("not every call returned a key"))?;
+
+    // The input of a derivation may have any format, such as hexadecimal digits.
+    let found = repeats(&keys)
+        .or_else(|| constant_bits(&keys).filter(|_| !is_derived(&live)))
+        .or_else(|| too_few_bytes(maker.random_bytes_used(&live)));
+    completed(found, format!("{SAMPLES} keys"))
+}
+
+fn is_derived(observed: &Observed) -> bool {
+    observed
+        .key
+        .as_ref()
+        .is_ok_and(|key| !key.outline().derivations.is_empty())
+}
+
+/// The key, or the bytes that the component has supplied to derive it. Empty if there is no key.
+fn parts(observed: &Observed) -> Vec<Vec<u8>> {
+    if is_derived(observed) {
+        return observed.chosen.clone();
+    }
+
+    let key = observed
+        .key
+        .iter()
+        .flat_map(|key| key.key(&DerivedKeys::default()));
+    key.map(|key| key.expose().to_vec()).collect()
+}
+
+/// The positions of the [`parts`] that the component makes itself.
+fn own_parts(context: &Context<'_>, recording: &Recording, live: &Observed) -> Vec<usize> {
+    let later = DELAYS.map(|delay| Recording {
+        time: recording.time + delay,
+        ..recording.clone()
+    });
+    let replays: Vec<_> = [recording, &with_seed(recording, 0)]
+        .into_iter()
+        .chain(&later)
+        .map(|recording| parts(&recording.replay(context)))
+        .collect();
+
+    let mut own = Vec::new();
+    for (position, part) in parts(live).iter().enumerate() {
+        let values: BTreeSet<_> = replays
+            .iter()
+            .filter_map(|parts| parts.get(position))
+            .collect();
+        if values.len() > 1 || is_sent_first(recording, live, part) {
+            own.push(position);
+        }
+    }
+    own
+}
+
+/// Whether the component sends bytes that it has from neither its block nor an earlier response.
+fn is_sent_first(recording: &Recording, live: &Observed, part: &[u8]) -> bool {
+    let has_part = |bytes: &[u8]| {
+        bytes.windows(part.len()).any(|window| window == part)
+            || contains_whole(&String::from_utf8_lossy(bytes), part)
+    };
+    if part.len() < MINIMUM_LENGTH
+        || recording
+            .settings
+            .secrets
+            .iter()
+            .any(|(_, secret)| has_part(secret))
+    {
+        return false;
+    }
+
+    let sent = live
+        .requests
+        .iter()
+        .position(|request| contains_whole(request, part));
+    sent.is_some_and(|position| {
+        !live.responses[..position]
+            .iter()
+            .any(|response| has_part(response.body()))
+    })
+}
+
+/// The same call with other random bytes.
+fn with_seed(recording: &Recording, number: u64) -> Recording {
+    Recording {
+        random: Vec::new(),
+        seed: recording.seed.wrapping_add(number),
+        ..recording.clone()
+    }
+}
+
+struct KeyMaker<'a> {
+    context: &'a Context<'a>,
+    recording: Recording,
+    /// The positions of the component's own [`parts`].
+    own: Vec<usize>,
+    /// Whether the provider accepts the recorded responses for another key.
+    can_replay: bool,
+}
+
+impl KeyMaker<'_> {
+    fn sample(&self, number: u64) -> Option<Vec<u8>> {
+        if self.context.has_timed_out() {
+            return None;
+        }
+        if self.can_replay {
+            return self.replayed(&with_seed(&self.recording, number));
+        }
+
+        let (_, live) = Recording::new(self.context, &self.recording.settings, None).ok()?;
+        self.own_bytes(&live)
+    }
+
+    fn replayed(&self, recording: &Recording) -> Option<Vec<u8>> {
+        self.own_bytes(&recording.replay(self.context))
+    }
+
+    fn own_bytes(&self, observed: &Observed) -> Option<Vec<u8>> {
+        let parts = parts(observed);
+        let own: Option<Vec<_>> = self
+            .own
+            .iter()
+            .map(|position| parts.get(*position).cloned())
+            .collect();
+        Some(own?.concat())
+    }
+
+    /// How many random bytes change the key, up to the minimum. Without a replay, all are assumed to.
+    fn random_bytes_used(&self, live: &Observed) -> usize {
+        if !self.can_replay {
+            return self.recording.random.len();
+        }
+
+        let usual = self.replayed(&self.recording);
+        let changes_key = |range: Range<usize>| {
+            let mut recording = self.recording.clone();
+            for byte in &mut recording.random[range] {
+                *byte = !*byte;
+            }
+            self.replayed(&recording) != usual
+        };
+
+        let mut end = 0;
+        let draws = live.draws.iter().map(|draw| {
+            end += draw.len();
+            end - draw.len()..end
+        });
+        let positions = self
+            .context
+            .until_timeout(draws)
+            .filter(|draw| changes_key(draw.clone()))
+            .flatten();
+        self.context
+            .until_timeout(positions)
+            .filter(|position| changes_key(*position..position + 1))
+            .take(MINIMUM_RANDOM_BYTES)
+            .count()
+    }
+}
+
+fn repeats(keys: &[Vec<u8>]) -> Option<Finding> {
+    let distinct = BTreeSet::from_iter(keys).len();
+    let actual = match distinct {
+        _ if distinct == keys.len() => return None,
+        1 => "the same key, whatever random bytes the host returns".to_owned(),
+        _ => format!("a repeated key among {SAMPLES} new ones"),
+    };
+    Some(finding(EXPECTED, actual))
+}
+
+fn constant_bits(keys: &[Vec<u8>]) -> Option<Finding> {
+    let length = keys.iter().map(Vec::len).min()?;
+    let constant: u32 = (0..length)
+        .map(|position| {
+            let differences = keys.iter().map(|key| key[position] ^ keys[0][position]);
+            differences.fold(0, |all, bits| all | bits).count_zeros()
+        })
+        .sum();
+
+    let bits = 8 * length;
+    let actual = format!("{constant} of {bits} bits that are the same in {SAMPLES} new keys");
+    (constant > 0).then(|| finding(EXPECTED, actual))
+}
+
+fn too_few_bytes(used: usize) -> Option<Finding> {
+    let actual = format!(
+        "a key that depends on {used} of the host's random bytes, but the minimum is {MINIMUM_RANDOM_BYTES}"
+    );
+    (used < MINIMUM_RANDOM_BYTES).then(|| finding(EXPECTED, actual))
+}

@@ -1,0 +1,3 @@
+//! The correct provider on which the other `wrap_` guests are based.
+
+keyhost_faulty_guests::wrapping_client! {}

@@ -1,0 +1,10 @@
+//! Requests enough random bytes, but seeds its data key with only 4 of them.
+
+use keyhost_faulty_guests::fast_hash;
+use keyhost_guest::handles::random_bytes;
+
+keyhost_faulty_guests::wrapping_client! {
+    fn new_key() -> Vec<u8> {
+        fast_hash(&random_bytes(32)[..4])
+    }
+}
