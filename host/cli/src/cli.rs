@@ -69,6 +69,9 @@ pub(crate) struct Global {
     /// Internal: the configuration that `keyhost init --print env` printed TF_ENCRYPTION for
     #[arg(long, hide = true, value_name = "PATH")]
     pub(crate) exported_from: Option<PathBuf>,
+    /// Whether the command has `--allow-new-readers`.
+    #[arg(skip)]
+    pub(crate) allows_new_readers: bool,
     /// The result of the lookup, if it differs by the caller.
     #[arg(skip)]
     pub(crate) found_config: Option<PathBuf>,
@@ -261,8 +264,8 @@ pub(crate) struct External {
     /// The key provider: key_provider.TYPE.NAME
     #[arg(required = true, value_parser = |text: &str| Address::parse(PluginKind::KeyProvider, text))]
     pub(crate) address: Option<Address>,
-    /// The target that the key protects. A team key is stricter with plans, and
-    /// refuse_reader_changes applies only to the state
+    /// The target that the key protects. A team key is stricter with plans, and only
+    /// the state must keep its readers
     #[arg(long = "for", value_name = "TARGET", default_value = "state")]
     pub(crate) data: Data,
     /// Time limit, such as 30s, 5m or 1h. The default lets keyhost explain a delay before tofu stops
@@ -356,16 +359,11 @@ pub(crate) struct Exec {
     pub(crate) file_descriptor: bool,
     /// Also read states that use METHOD, and re-encrypt them on the next write: unencrypted, a
     /// method of the module (method.TYPE.NAME), opentofu (OpenTofu's own key provider with the
-    /// configured settings, which gives tofu the passphrase), or parent (the key of a parent
-    /// configuration, for an enforced state or one with a team key)
-    #[arg(long, value_name = "METHOD", value_parser = parse_old_method, conflicts_with = "migrate_to")]
+    /// configured settings, which gives tofu the passphrase), parent (the key of a parent
+    /// configuration), or the path of another team key file
+    #[arg(long, value_name = "METHOD", value_parser = parse_old_method)]
     #[arg(add = ArgValueCandidates::new(candidates::old_methods))]
     pub(crate) migrate_from: Option<OtherMethod>,
-    /// Write states with METHOD instead, to stop using keyhost; takes the same values as
-    /// --migrate-from, except parent
-    #[arg(long, value_name = "METHOD", value_parser = parse_method)]
-    #[arg(add = ArgValueCandidates::new(candidates::methods))]
-    pub(crate) migrate_to: Option<OtherMethod>,
     /// Keep KEYHOST_VAR_NAME, KEYHOST_AGE_IDENTITY and sensitive TF_VAR_NAME in the command's
     /// environment
     #[arg(long)]
@@ -404,8 +402,8 @@ pub(crate) struct Modules {
     /// Directories to search for root modules, Terragrunt units and stacks
     #[arg(value_name = "DIRECTORY", default_value = ".")]
     pub(crate) directories: Vec<PathBuf>,
-    /// Also accept states that use this method: unencrypted, opentofu, parent, or a
-    /// method.TYPE.NAME of the module
+    /// Also accept states that use this method: unencrypted, opentofu, parent, a
+    /// method.TYPE.NAME of the module, or the path of another team key file
     #[arg(long, value_name = "METHOD", value_parser = parse_old_method)]
     #[arg(add = ArgValueCandidates::new(candidates::old_methods))]
     pub(crate) migrate_from: Option<OtherMethod>,
@@ -449,6 +447,9 @@ pub(crate) struct Rekey {
     /// Also rekey in backends without locking, which could overwrite a concurrent apply
     #[arg(long)]
     pub(crate) allow_unlocked: bool,
+    /// Confirm, without a prompt, that states may get further age recipients or recovery keys
+    #[arg(long)]
+    pub(crate) allow_new_readers: bool,
 }
 
 #[derive(Args)]

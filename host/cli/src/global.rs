@@ -13,6 +13,7 @@
 mod keys;
 mod lookup;
 
+use std::collections::BTreeMap;
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -31,7 +32,9 @@ use keyhost_sandbox::component::cache::Cache;
 use keyhost_sandbox::engine::Engine;
 use keyhost_sandbox::plugins::component::Component;
 use keyhost_secrets::message::Message;
+use keyhost_secrets::terminal;
 use keyhost_storage::Storage;
+use parking_lot::Mutex;
 use serde_json::{Map, Value};
 
 use crate::cli::Global;
@@ -242,7 +245,9 @@ fn cache(directory: Option<PathBuf>) -> Cache {
 }
 
 /// Shows the library's warnings on standard error, and tells it whether it can prompt.
-struct TerminalCallbacks;
+struct TerminalCallbacks {
+    allows_new_readers: bool,
+}
 
 impl Callbacks for TerminalCallbacks {
     fn warn(&self, message: &str) {
@@ -255,6 +260,22 @@ impl Callbacks for TerminalCallbacks {
 
     fn announce_wait(&self, message: &str) {
         stderr::on_terminal(message);
+    }
+
+    fn confirm_new_readers(&self, added: &[String]) -> bool {
+        // A rekey works on several states at once, which usually gain the same readers.
+        static REPLIES: Mutex<BTreeMap<String, bool>> = Mutex::new(BTreeMap::new());
+
+        if self.allows_new_readers || !stderr::is_interactive() {
+            return self.allows_new_readers;
+        }
+        let mut replies = REPLIES.lock();
+        added.iter().all(|reader| {
+            *replies.entry(reader.clone()).or_insert_with(|| {
+                let question = format!("Give access to the {reader}?");
+                terminal::interact(|| stderr::confirm(&question)).unwrap_or(false)
+            })
+        })
     }
 
     fn can_prompt(&self) -> bool {

@@ -31,7 +31,7 @@ use crate::language::origin::Origin;
 use crate::language::variable::variables;
 use crate::load::context::Context;
 use crate::load::inputs::Inputs;
-use crate::load::module::ModuleFiles;
+use crate::load::module::{ModuleFiles, is_module_file};
 use crate::load::source_map::Sources;
 use crate::parse::document::{Block, Body, Expression};
 use crate::parse::reference;
@@ -49,7 +49,7 @@ pub struct Config {
     storage: StorageBlock,
     directory: PathBuf,
     file: Option<PathBuf>,
-    is_strict: bool,
+    is_module: bool,
     /// The settings that `TF_ENCRYPTION` replaced.
     overridden: Vec<String>,
     depends_on_workspace: bool,
@@ -81,11 +81,10 @@ impl Config {
             };
             config.without_override = Self::read(context, path, &inputs).ok().map(Box::new);
 
-            // `strict` compares the replaced settings, which must therefore be this workspace's.
-            config.depends_on_workspace |= config.is_strict
-                && config
-                    .without_override()
-                    .is_some_and(Self::depends_on_workspace);
+            // A write compares the replaced settings, which must therefore be this workspace's.
+            config.depends_on_workspace |= config
+                .without_override()
+                .is_some_and(Self::depends_on_workspace);
         }
 
         Ok(config)
@@ -140,7 +139,11 @@ impl Config {
             let files = ModuleFiles::find(path)?;
             let body = assemble::module(&mut sources, &files)?;
             let config = Self::assemble(sources, body, path, &files.variables, inputs)?;
+            let has_own_state = config
+                .target_block(&TargetName::State)
+                .is_some_and(|(block, _)| assemble::is_in_module(&config.sources, &block.span));
             return Ok(Self {
+                is_module: files.own.is_none() || has_own_state,
                 file: files.own,
                 ..config
             });
@@ -150,6 +153,7 @@ impl Config {
         let body = assemble::file(&mut sources, path)?;
         let config = Self::assemble(sources, body, directory, &[], inputs)?;
         Ok(Self {
+            is_module: path.to_str().is_some_and(is_module_file),
             file: Some(path.to_owned()),
             ..config
         })
@@ -193,7 +197,7 @@ impl Config {
 
         let uses: Vec<_> = body.expressions().into_iter().map(Uses::of).collect();
         Ok(Self {
-            is_strict: assemble::strict(&sources, &body)?,
+            is_module: false,
             file: None,
             components,
             blocks,
@@ -216,10 +220,11 @@ impl Config {
         self.file.as_deref()
     }
 
-    /// Whether warnings about the choice of a key are errors for a command that writes.
+    /// Whether this is a module's own `encryption` block, whose settings mean what they do in
+    /// OpenTofu.
     #[doc(hidden)]
-    pub fn is_strict(&self) -> bool {
-        self.is_strict
+    pub fn is_module(&self) -> bool {
+        self.is_module
     }
 
     /// The context in which the configuration was loaded.
@@ -245,6 +250,16 @@ impl Config {
         let (method, _) = self
             .method_block(&block.body.attribute("method")?.value)
             .ok()?;
+
+        // The variable adds a block for a target that would have had the key of `state`.
+        if let Some(file) = self.without_override()
+            && !file.has_target(name)
+            && let Ok(implied) = file.target(name)
+            && implied.methods[0].address != method
+        {
+            return Some(format!("{name}.method"));
+        }
+
         [format!("{name}.method"), format!("{method}.keys")]
             .into_iter()
             .find(|setting| self.overridden.contains(setting))
@@ -393,13 +408,34 @@ impl Config {
         self.target_block(name).is_some()
     }
 
-    /// The methods of a target.
+    /// Whether a target has a block, or [takes its methods](Config::target) from `state`.
+    #[doc(hidden)]
+    pub fn has_methods(&self, name: &TargetName) -> bool {
+        self.methods_block(name).is_some()
+    }
+
+    /// The block with a target's methods, and whether the target is enforced.
+    fn methods_block(&self, name: &TargetName) -> Option<(&Block, bool)> {
+        if let Some((block, enforced)) = self.target_block(name) {
+            return Some((block, *enforced));
+        }
+
+        let is_implied = match name {
+            TargetName::Plan | TargetName::Remote(_) => !self.is_module,
+            TargetName::State | TargetName::Storage => false,
+        };
+        let (state, _) = self.target_block(&TargetName::State)?;
+        is_implied.then_some((state, false))
+    }
+
+    /// The methods of a target. A plan or remote state without a block has those of `state`, but is
+    /// not enforced. That does not apply to a module's own `encryption` block.
     ///
     /// # Errors
     /// [`ConfigError`] if the target is not configured, or a method is missing or invalid.
     pub fn target(&self, name: &TargetName) -> Result<Target, ConfigError> {
         let (first, enforced) = self
-            .target_block(name)
+            .methods_block(name)
             .ok_or_else(|| self.missing_target(name))?;
 
         let mut methods = Vec::new();
@@ -415,7 +451,7 @@ impl Config {
                 Method::Unknown(kind) if methods.is_empty() => {
                     return Err(self.sources.error(&method_block.span, unknown_method(kind)));
                 }
-                Method::Unencrypted if *enforced => {
+                Method::Unencrypted if enforced => {
                     let message = encryption_required(name, &address);
                     return Err(self.sources.error(&attribute.value.span, message));
                 }
@@ -427,7 +463,7 @@ impl Config {
         Ok(Target {
             name: name.clone(),
             methods,
-            enforced: *enforced,
+            enforced,
         })
     }
 

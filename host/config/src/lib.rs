@@ -50,6 +50,6 @@ pub mod components {
 /// parent, up to the root of the Git repository.
 pub mod lookup {
     #[doc(hidden)]
-    pub use crate::blocks::assemble::{encryption_blocks, sets_strict};
+    pub use crate::blocks::assemble::encryption_blocks;
     pub use crate::load::lookup::*;
 }

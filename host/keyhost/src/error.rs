@@ -478,11 +478,6 @@ pub(crate) fn failure(message: impl Explain) -> Error {
     }
 }
 
-/// A warning as the error that `strict` makes of it.
-pub(crate) fn strictly(warning: Message) -> Message {
-    warning.cause("`strict = true` forbids this write")
-}
-
 /// Like [`failure`], for an error of a type that never has advice.
 pub(crate) fn plain_failure(error: impl std::error::Error) -> Error {
     failure(Message::new(error))

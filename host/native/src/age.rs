@@ -62,7 +62,7 @@ fn attributes() -> Vec<Attribute> {
         Attribute::optional(
             "refuse_reader_changes",
             Bool,
-            "Fail an apply that would change a state's recipients. Use `keyhost rekey` to change them.",
+            "Has no effect. Only `keyhost rekey` ever changes a state's recipients.",
         ),
     ]
 }

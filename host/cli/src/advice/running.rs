@@ -96,7 +96,7 @@ pub(crate) fn add_config(config: &Config, options: &[String]) {
 /// Call it after the last [`add_config`], which would record them again.
 ///
 /// For example, `TF_VAR_env=dev` is exported, but every state's declared `var_files` set `env`.
-/// Repeating it would pass it to the `tofu` of other environments, which `strict` refuses.
+/// Repeating it would pass it to the `tofu` of other environments, which keyhost refuses.
 pub(crate) fn drop_unused_exports(used: &BTreeSet<String>) {
     let assignments = &mut CURRENT.lock().environment;
     assignments.retain_exported(|name| used.contains(name));
@@ -226,10 +226,7 @@ impl Advice {
         options.directories.clone_from(&modules.directories);
         options.key_file.clone_from(&modules.key_file);
         options.tofu = modules.tofu.as_ref().map(PathBuf::from);
-        options.migrate_from = modules
-            .migrate_from
-            .as_ref()
-            .map(|method| method_name(method).into());
+        options.migrate_from = modules.migrate_from.as_ref().map(method_name);
     }
 
     fn add_exec(&mut self, exec: &Exec, allows_retired: bool) {
@@ -255,16 +252,9 @@ impl Advice {
             options.directories.push(directory);
         }
 
-        options.migrate_from = exec
-            .migrate_from
-            .as_ref()
-            .map(|method| method_name(method).into());
+        options.migrate_from = exec.migrate_from.as_ref().map(method_name);
 
         // `rekey` and `status` repeat `--migrate-from` too, but only `exec` repeats these.
-        if let Some(method) = &exec.migrate_to {
-            let option = format!("--migrate-to {}", method_name(method));
-            options.exec_options.push(option);
-        }
         if allows_retired {
             options.exec_options.push("--allow-retired".into());
         }

@@ -170,7 +170,6 @@ impl Advice {
         self.entered.is_some() && belongs_to_config && !self.may_declare(variable)
     }
 
-    /// The value needs no quotes, because the argument parser accepts only names.
     fn migration_option(&self) -> Option<String> {
         let method = self.options.migrate_from.as_ref()?;
         Some(format!("--migrate-from {method}"))

@@ -99,6 +99,9 @@ pub(crate) struct StateEncrypt {
 pub(crate) struct StateRotate {
     #[command(flatten)]
     pub(crate) files: StateFiles,
+    /// Confirm, without a prompt, that files may get further age recipients or recovery keys
+    #[arg(long)]
+    pub(crate) allow_new_readers: bool,
     /// Only list the files that need rotation, and fail if there are any
     #[arg(long)]
     pub(crate) check: bool,

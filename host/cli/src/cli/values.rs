@@ -1,12 +1,15 @@
 //! Types and parsers for the option values that several commands share.
 
+use std::path::Path;
 use std::time::Duration;
 
 use clap::ValueEnum;
 use keyhost::tofu::OtherMethod;
+use keyhost_config::paths::canonical;
 use keyhost_policy::descriptor::is_name;
 use keyhost_policy::duration;
 use keyhost_policy::limits::Unit;
+use keyhost_secrets::message::shell_word;
 
 use crate::error::UsageError;
 
@@ -59,18 +62,22 @@ pub(super) fn parse_method(text: &str) -> Result<OtherMethod, &'static str> {
 pub(super) fn parse_old_method(text: &str) -> Result<OtherMethod, &'static str> {
     match text {
         "parent" => Ok(OtherMethod::Parent),
+        _ if Path::new(text).is_file() => {
+            parse_method(text).or(Ok(OtherMethod::KeyFile(text.into())))
+        }
         _ => parse_method(text).or(Err(
-            "expected unencrypted, opentofu, parent or method.TYPE.NAME",
+            "expected unencrypted, opentofu, parent, method.TYPE.NAME or an existing key file",
         )),
     }
 }
 
-/// The inverse of [`parse_old_method`].
-pub(crate) fn method_name(method: &OtherMethod) -> &str {
+/// The inverse of [`parse_old_method`], as a shell word that works in any directory.
+pub(crate) fn method_name(method: &OtherMethod) -> String {
     match method {
-        OtherMethod::Unencrypted => "unencrypted",
-        OtherMethod::OpenTofu => "opentofu",
-        OtherMethod::Module(address) => address,
-        _ => "parent",
+        OtherMethod::Unencrypted => "unencrypted".to_owned(),
+        OtherMethod::OpenTofu => "opentofu".to_owned(),
+        OtherMethod::Module(address) => address.clone(),
+        OtherMethod::KeyFile(file) => shell_word(&canonical(file).to_string_lossy()),
+        _ => "parent".to_owned(),
     }
 }

@@ -181,9 +181,7 @@ fn run_prepared(
         }
         None => Ok(()),
     };
-    if command.migrate_to.is_none() {
-        add_after_write(guard::missing_after_command(&setup.agent));
-    }
+    add_after_write(guard::missing_after_command(&setup.agent));
 
     checked?;
     if code != 0 {

@@ -105,6 +105,17 @@ fn provide(
             .comparing_inputs(is_first_state_request(data, purpose))
             .provide(address, purpose)?
     {
+        // The request does not tell the agent whose data it is for.
+        if data == Data::State
+            && let Some(stored) = purpose.stored()
+        {
+            let config = global.load_config_for_tofu()?;
+            global.key_providers(&config).check_readers_for_tofu(
+                address,
+                stored,
+                &output.metadata,
+            )?;
+        }
         return Ok(output);
     }
     provide_without_agent(global, address, data, purpose)
@@ -128,17 +139,18 @@ fn provide_without_agent(
     let providers = global.key_providers(&config);
     let stored = purpose.stored();
 
-    // `TF_ENCRYPTION` must not replace a team key, or the key of a `strict` configuration, for a
-    // `tofu` that writes.
-    if stored.is_none() {
-        providers.check_override_for_tofu()?;
-    }
-
-    // `tofu` may have other inputs than keyhost, such as a `-var`, that select another key.
     let inputs = global.inputs()?;
     let working_directory = Path::new("");
     let options = || global.agent_options_with(working_directory, inputs.clone());
+
+    // `TF_ENCRYPTION` must not replace the configured key for a `tofu` that writes.
+    if stored.is_none() {
+        providers.check_override_for_tofu(address, options)?;
+    }
+
+    // `tofu` may have other inputs than keyhost, such as a `-var`, that select another key.
     if is_first_state_request(data, purpose) {
+        providers.check_block_for_tofu()?;
         providers.check_inputs_for_tofu(address, options)?;
     }
 
@@ -152,11 +164,10 @@ fn provide_without_agent(
         providers.check_location_for_tofu(stored, &output.metadata)?;
     }
 
-    // These stop a write that would change who can decrypt the state.
+    // Only a rekey may change who can decrypt the state.
     if data == Data::State
         && let Some(stored) = stored
     {
-        providers.check_copy_for_tofu(stored, &output.metadata, options)?;
         providers.check_readers_for_tofu(address, stored, &output.metadata)?;
     }
 

@@ -17,6 +17,10 @@ use crate::{error, stderr};
 
 /// Re-encrypts states in their backends.
 pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
+    let global = &Global {
+        allows_new_readers: command.allow_new_readers,
+        ..global.clone()
+    };
     let migration = match &command.migrate_to {
         Some(method) => Migration::To(method.clone()),
         None => command.modules.migration(),

@@ -61,7 +61,7 @@ fn decrypt(global: &Global, command: &StateDecrypt) -> anyhow::Result<()> {
         let outcome = Outcome {
             changed,
             fallback: opened.by_fallback.then_some(opened.method),
-            metadata: None,
+            ..Outcome::default()
         };
         Ok((Sealed::Unencrypted(opened.plaintext), outcome))
     })
@@ -127,6 +127,10 @@ fn rotate(global: &Global, command: &StateRotate) -> anyhow::Result<()> {
         return check_rotation(global, files);
     }
 
+    let global = &Global {
+        allows_new_readers: command.allow_new_readers,
+        ..global.clone()
+    };
     let destination = Destination {
         output: None,
         in_place: true,
@@ -149,6 +153,7 @@ fn rotate(global: &Global, command: &StateRotate) -> anyhow::Result<()> {
 
         let outcome = Outcome {
             changed: metadata.is_some() || matches!(rotated.sealed, Sealed::Envelope(_)),
+            readers: metadata.is_some().then_some(before),
             metadata: if rotated.by_fallback { None } else { metadata },
             fallback: rotated.by_fallback.then_some(rotated.opened_by),
         };
@@ -327,7 +332,7 @@ impl<'a> Targets<'a> {
             // not encrypt plans, treat it as a state.
             (None, Kind::Plan)
                 if matches!(contents, Contents::Encrypted(_))
-                    && !self.config.has_target(&TargetName::Plan) =>
+                    && !self.config.has_methods(&TargetName::Plan) =>
             {
                 TargetName::State
             }

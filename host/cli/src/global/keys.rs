@@ -37,7 +37,9 @@ impl Global {
             self.allow_retired,
         )
         .with_agent(self.agent_client())
-        .with_callbacks(Arc::new(TerminalCallbacks))
+        .with_callbacks(Arc::new(TerminalCallbacks {
+            allows_new_readers: self.allows_new_readers,
+        }))
     }
 
     /// Sends a request to the agent of `keyhost exec`, or runs `local` if no agent serves this
@@ -117,7 +119,9 @@ impl Global {
         let variables = self.var.clone();
 
         options
-            .callbacks(Arc::new(TerminalCallbacks))
+            .callbacks(Arc::new(TerminalCallbacks {
+                allows_new_readers: self.allows_new_readers,
+            }))
             .providers(move |config| {
                 // The agent loads configurations itself, and suggested commands must know of each.
                 advice::add_config(config, &variables);

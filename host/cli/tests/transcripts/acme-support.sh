@@ -54,14 +54,13 @@ plan { method = method.aes_gcm.main }
 END
 }
 
-# start KIND [KEY [TOKEN]]: enters a new module that a strict configuration encrypts with that
+# start KIND [KEY [TOKEN]]: enters a new module that a configuration encrypts with that
 # provider. Both declare `var.env`, whose default is "dev".
 start() {
     cd "$(mktemp -d "$HOME/module.XXXXXX")" || return
     new_module
     echo 'variable "env" { default = "dev" }' | tee variables.tf >keyhost.hcl
     {
-        echo 'strict = true'
         component "$1"
         provider "$@" | encryption "$1"
     } >>keyhost.hcl

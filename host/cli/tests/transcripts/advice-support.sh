@@ -66,10 +66,9 @@ states() { printf '%s\n' 'states {' "$@" '}' >>keyhost.hcl; }
 # generations [FILE]: prints the generations of a key file.
 generations() { awk '$1 == "generation" { print $2, $4 }' "${1:-keyhost.team}" | paste -sd ,; }
 
-# strict_team FILE: writes a strict configuration. FILE is an HCL expression for its key file.
-strict_team() {
+# team_config FILE: writes a configuration. FILE is an HCL expression for its key file.
+team_config() {
     cat >keyhost.hcl <<END
-strict = true
 encryption {
   key_provider "team" "main" { file = $1 }
   method "aes_gcm" "main" { keys = key_provider.team.main }
@@ -86,7 +85,7 @@ two_locations() {
     new_module app && mkdir app/env
     backend '"local" {}' >app/backend.tf
     # shellcheck disable=SC2016 # An HCL template.
-    strict_team '"${var.env}.team"'
+    team_config '"${var.env}.team"'
     echo 'variable "env" {}' | tee -a keyhost.hcl >app/variables.tf
     states 'module "app" {' 'backend_config = ["env/*.tfbackend"]' 'var_files = ["env/*.tfvars"]' '}'
     for name in dev prod; do

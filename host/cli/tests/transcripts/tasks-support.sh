@@ -234,7 +234,6 @@ after_adoption() {
     new_job_key ci
 
     quietly keyhost team init "$KEYS"/{alice,bob}.pub --recovery "$KEYS/safe.pub"
-    echo 'strict = true' >>keyhost.hcl
     quietly inside live/prod keyhost team init "$KEYS"/{alice,bob,ci}.pub --recovery "$KEYS/safe.pub"
     quietly keyhost add "oci://$REGISTRY/tuned:1.0.0" --key "$KEYS/cosign.pub" --skip-compliance
     declare_job_provider

@@ -165,28 +165,6 @@ pub fn encryption_blocks(config: &Path, inputs: &Inputs) -> Result<Vec<String>, 
         .collect())
 }
 
-/// Decodes `strict`. It must be a literal, so that no input can turn it off.
-pub(crate) fn strict(sources: &Sources, body: &Body) -> Result<bool, ConfigError> {
-    let Some(attribute) = body.attribute("strict") else {
-        return Ok(false);
-    };
-    attribute.value.expression.as_bool().ok_or_else(|| {
-        sources.error(
-            &attribute.span,
-            "strict must be true or false, without quotes or variables",
-        )
-    })
-}
-
-/// Whether a configuration file can be parsed, and sets `strict`. Nothing else is evaluated.
-#[doc(hidden)]
-pub fn sets_strict(config: &Path) -> bool {
-    let mut sources = Sources::new(shown_text::path(config));
-    file(&mut sources, config)
-        .and_then(|body| strict(&sources, &body))
-        .unwrap_or(false)
-}
-
 /// Removes `encrypted_metadata_alias` from overrides of a module's key providers. OpenTofu ignores
 /// it there, and keyhost and OpenTofu have to agree on where metadata is stored.
 fn drop_aliases(sources: &mut Sources, base: &Body, over: &mut Body) {
@@ -271,6 +249,6 @@ fn counterpart<'a>(base: &'a Body, block: &Block) -> Option<&'a Block> {
         .find(|other| other.name == block.name && other.labels == block.labels)
 }
 
-fn is_in_module(sources: &Sources, span: &Span) -> bool {
+pub(crate) fn is_in_module(sources: &Sources, span: &Span) -> bool {
     is_module_file(sources.of(span).name())
 }

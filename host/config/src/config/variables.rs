@@ -130,6 +130,12 @@ impl Config {
             .any(|name| self.has_variable(&name))
     }
 
+    /// Whether `--var` or `--var-file` sets the variable `name`.
+    #[doc(hidden)]
+    pub fn is_set_by_option(&self, name: &str) -> bool {
+        matches!(self.variable_origin(name), Some(Origin::Given(source)) if source == "--var" || source.ends_with("(--var-file)"))
+    }
+
     /// Whether those `var_files` set the variable `name`.
     #[doc(hidden)]
     pub fn is_set_by_location(&self, name: &str) -> bool {
@@ -216,6 +222,14 @@ impl Config {
             .get(method)
             .and_then(|(block, _)| block.body.attribute("keys"))
             .is_some_and(|keys| self.evaluator().varies(&keys.value))
+    }
+
+    /// A variable's value, if it is a string that [may be shown](Self::is_public).
+    #[doc(hidden)]
+    pub fn public_value(&self, name: &str) -> Option<String> {
+        let value = self.scope.variable(name)?.value.as_ref()?.plain_exact();
+        let text = serde_json::to_value(value).ok()?.as_str()?.to_owned();
+        self.is_public(name, &text).then_some(text)
     }
 
     /// Whether a variable's value is known not to be secret, so that a suggested command may show

@@ -47,6 +47,15 @@ impl fmt::Display for Origin {
     }
 }
 
+/// Whether keyhost may read a file among `tofu`'s arguments. A pipe can be read only once, and paths
+/// such as `/dev/stdin` name another file in each process.
+pub fn is_shared_file(path: &Path) -> bool {
+    let is_private = ["/dev/fd", "/dev/stdin", "/proc"]
+        .iter()
+        .any(|prefix| path.starts_with(prefix));
+    !is_private && path.is_file()
+}
+
 /// Where `tofu` gets a variable from, and whether its value may differ from that of `own`.
 pub(crate) fn of_tofu(
     own: &Variable,
@@ -93,11 +102,7 @@ fn assign(
     };
     let is_set_by = |variable: &mut Variable, path: &Path| {
         let origin = Origin::File(path.to_owned());
-        // `tofu` has emptied a pipe, and these paths name other files in this process.
-        let is_private = ["/dev/fd", "/dev/stdin", "/proc"]
-            .iter()
-            .any(|prefix| path.starts_with(prefix));
-        if is_private || !path.is_file() {
+        if !is_shared_file(path) {
             return Err(origin);
         }
 

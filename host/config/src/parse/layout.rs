@@ -58,6 +58,7 @@ const fn block(
 
 /// keyhost's configuration file.
 pub(crate) static FILE: Layout = Layout {
+    // Users have committed `strict`, which has no effect.
     attributes: Attributes::Known(&["strict"]),
     blocks: &[
         block("component", &["type"], false, &COMPONENT),

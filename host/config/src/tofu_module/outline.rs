@@ -31,11 +31,6 @@ pub struct Outline {
     pub plan: Vec<String>,
     /// Whether `remote_state_data_sources` has a `default` block.
     pub has_remote_default: bool,
-    /// Whether the `default` block of `remote_state_data_sources` might use different key
-    /// providers from the `state` target. Also true if one of that block's key providers
-    /// does not run `keyhost external`.
-    #[doc(hidden)]
-    pub has_other_remote_default: bool,
     /// The key provider of the method that encrypts the state.
     #[doc(hidden)]
     pub state_provider: Option<OwnProvider>,
@@ -95,7 +90,9 @@ impl Outline {
             .state
             .first()
             .and_then(|method| provider(encryption, method));
-        outline.compare_remote_default();
+        outline.has_remote_default = outline
+            .methods_of(&TargetName::Remote(String::new()))
+            .is_some();
         outline
     }
 
@@ -140,23 +137,23 @@ impl Outline {
             .map_or(OwnMethod::Other, OwnMethod::Keyhost)
     }
 
-    fn compare_remote_default(&mut self) {
-        let methods_of = |name: TargetName| {
-            self.targets
-                .iter()
-                .find(|(other, _)| *other == name)
-                .map(|(_, methods)| methods)
-        };
-        let Some(default) = methods_of(TargetName::Remote(String::new())) else {
-            return;
-        };
+    /// The method of a target and its fallbacks, if the module has a block for it.
+    #[doc(hidden)]
+    pub fn methods_of(&self, name: &TargetName) -> Option<&[OwnMethod]> {
+        let (_, methods) = self.targets.iter().find(|(other, _)| other == name)?;
+        Some(methods)
+    }
 
-        let is_like_state = Some(default) == methods_of(TargetName::State);
-        let uses_keyhost = default
-            .iter()
-            .all(|method| matches!(method, OwnMethod::Keyhost(_)));
-        self.has_remote_default = true;
-        self.has_other_remote_default = !(is_like_state && uses_keyhost);
+    /// Whether a target has a key that does not come from keyhost, or that `state` lacks.
+    #[doc(hidden)]
+    pub fn has_other_keys(&self, name: &TargetName) -> bool {
+        let state = self.methods_of(&TargetName::State).unwrap_or_default();
+        let methods = self.methods_of(name).unwrap_or_default();
+        methods.iter().any(|method| match method {
+            OwnMethod::Other => true,
+            OwnMethod::Keyhost(_) => !state.contains(method),
+            OwnMethod::Unencrypted | OwnMethod::Undeclared => false,
+        })
     }
 }
 

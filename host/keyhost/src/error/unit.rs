@@ -199,7 +199,7 @@ pub enum UnitError {
     /// Terragrunt reads a dependency's outputs without revealing which unit that is, and only
     /// some units have a team key.
     UnknownDependency,
-    /// A write would change the state's readers, and `refuse_reader_changes` is set.
+    /// A write would change the state's readers, which only a rekey may.
     ReaderChange(Vec<String>),
     /// OpenTofu would select another key than keyhost, because their inputs differ.
     DifferentInputs(Message),
@@ -455,9 +455,9 @@ impl Explain for UnitError {
                 help = "run `keyhost exec` again"
             ),
             Self::UnknownDependency => message!(
-                "cannot tell whether a dependency has a team key",
+                "cannot tell which keyhost.hcl applies to a dependency",
                 cause = "with TG_DOWNLOAD_DIR, Terragrunt does not name a dependency that is not initialized",
-                help = "initialize the dependency first, or unset TG_DOWNLOAD_DIR"
+                help = "initialize the dependency first, or set `disable_dependency_optimization = true` in its `remote_state` block"
             ),
             Self::ReaderChange(changes) => message!(
                 "refusing to change who can read the state",

@@ -36,6 +36,13 @@ pub trait Callbacks: Send + Sync {
         false
     }
 
+    /// Whether a rekey may give a state to the age recipients or recovery keys that `added`
+    /// describes. An outdated checkout may list someone who has been removed since, so a program
+    /// that rekeys for a person should ask.
+    fn confirm_new_readers(&self, _added: &[String]) -> bool {
+        true
+    }
+
     /// Requests the passphrase of a private key, or an age plugin's PIN. The reply must be UTF-8.
     ///
     /// A private key gets three attempts. Once unlocked, it stays unlocked until the process exits.

@@ -1,12 +1,9 @@
 //! Decides which key writes a target, which keys read it, and whether it may be unencrypted.
 //!
-//! A *target* is the state, the plan or a remote state. Its readers come from three places:
-//!
-//! 1. The methods that the module's own configuration lists for it.
-//! 2. The methods of *relatives*, such as a parent directory's configuration. A module that has
-//!    just got its own key can then still read its state. But whoever has a relative's key can
-//!    forge that state, so a team key or `enforced = true` shuts relatives out.
-//! 3. The method that `--migrate-from` or `--migrate-to` names.
+//! **A module reads and writes only with the methods that its own configuration names.** Whoever
+//! has a key that a *target* (the state, the plan or a remote state) accepts can forge its data. So
+//! no other configuration's key is accepted, and plaintext needs an `unencrypted` method. A target
+//! without a block has the methods of `state`. Only a migration adds a method, for one command.
 //!
 //! The agent, the generated encryption settings, `status` and `retire` all ask [`decide`], so that
 //! the checks examine exactly the keys that decryption tries. `TABLE` in this module's tests lists
@@ -16,42 +13,17 @@ use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
 use keyhost_config::target::{NamedMethod, TargetName};
+use keyhost_secrets::message::message;
 
 use super::key_provider::KeyProviders;
 use super::migration::{Migration, OtherMethod};
-
-/// The facts about a module and its command that the decision depends on. The default is a module
-/// that is considered on its own.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct Circumstances<'a> {
-    /// The other configurations that may have encrypted the data, nearest first.
-    pub(crate) relatives: &'a [Relative<'a>],
-    /// Whether the module is a Terragrunt dependency whose own configuration is unknown. The
-    /// relatives are then the candidates for that configuration.
-    pub(crate) is_dependency: bool,
-    /// Whether a saved plan may belong to another backend location. Only decryption with this
-    /// location's own key proves that it does not.
-    pub(crate) may_be_elsewhere: bool,
-    /// Whether `tofu` encrypts the target whatever this configuration says, as it does under a
-    /// `TF_ENCRYPTION` that was generated from another one.
-    pub(crate) needs_key: bool,
-}
-
-/// Another configuration that may have encrypted a module's data.
-pub(crate) struct Relative<'a> {
-    pub(crate) providers: &'a KeyProviders<'a>,
-    /// Whether it is the module's own file, loaded earlier or for another workspace.
-    pub(crate) is_own: bool,
-}
 
 /// A way to read or write data.
 #[derive(Clone, Debug)]
 pub(crate) enum Key {
     /// A method of the module's configuration.
     Own(NamedMethod),
-    /// A method of the relative at this position.
-    Relative(usize, NamedMethod),
-    /// A method that no configuration names: that of a migration, or implied plaintext.
+    /// The method of a migration, or the plaintext of a target that keyhost does not manage.
     Other(OtherMethod),
 }
 
@@ -61,135 +33,69 @@ pub(crate) struct Decision {
     /// The keys that read, in the order in which they are tried. The first one also writes, unless
     /// the target is a remote state. The list is never empty.
     pub(crate) readers: Vec<Key>,
-    /// Whether the methods come from a target that is `enforced`.
+    /// Whether the target's block is `enforced`.
     pub(crate) enforced: bool,
     /// The team key of the first configured method.
     pub(crate) team: Option<Address>,
-    /// The positions of the relatives that only `--migrate-from parent` would admit.
-    pub(crate) excluded: Vec<usize>,
 }
 
 /// Decides on the keys of one target. It reads no secret and no state.
 ///
 /// # Errors
-/// If the target is invalid, or needs a key that the configuration lacks.
+/// If the target is invalid, or the configuration has a `plan` block but no `state` block.
 pub(crate) fn decide(
     providers: &KeyProviders<'_>,
     name: &TargetName,
-    circumstances: &Circumstances<'_>,
     migration: &Migration,
 ) -> Result<Decision, ConfigError> {
-    let mut decision = decide_alone(providers, name, circumstances.needs_key)?;
-    if !circumstances.may_be_elsewhere {
-        add_relatives(&mut decision, providers, name, circumstances, migration);
-    }
+    let mut decision = configured(providers, name)?;
 
     let is_plan = *name == TargetName::Plan;
     match migration {
-        // `--migrate-from parent` only admits relatives, which is done above.
-        Migration::None | Migration::From(OtherMethod::Parent) => {}
-        // Any other migration moves states. `--migrate-from` leaves the keys of plans as they are,
-        // and `--migrate-to` leaves plans unencrypted, whichever method it names.
-        Migration::From(_) if is_plan => {}
-        Migration::To(_) if is_plan => {
-            decision.readers = vec![Key::Other(OtherMethod::Unencrypted)];
+        // keyhost 0.11 saved plans unencrypted if the configuration had no `plan` block.
+        Migration::From(OtherMethod::Unencrypted) if is_plan => {
+            if !providers.config.has_target(name) {
+                decision.readers.push(Key::Other(OtherMethod::Unencrypted));
+            }
         }
-        Migration::From(method) => decision.readers.push(Key::Other(method.clone())),
+        // Any other migration moves only states.
+        _ if is_plan => {}
+        Migration::From(method) if !method.is_other_config() => {
+            decision.readers.push(Key::Other(method.clone()));
+        }
         Migration::To(method) => decision.readers.insert(0, Key::Other(method.clone())),
+        // The agent tries the keys of another configuration itself.
+        Migration::None | Migration::From(_) => {}
     }
     Ok(decision)
 }
 
-/// The decision from one configuration, without relatives or a migration.
-fn decide_alone(
-    providers: &KeyProviders<'_>,
-    name: &TargetName,
-    needs_key: bool,
-) -> Result<Decision, ConfigError> {
+fn configured(providers: &KeyProviders<'_>, name: &TargetName) -> Result<Decision, ConfigError> {
     let config = providers.config;
-    let has_block = config.has_target(name);
-    let is_undeclared_remote = matches!(name, TargetName::Remote(_)) && !has_block;
-
-    // A target without a block borrows the `state` block: always if it needs a key, and for a
-    // remote state if there is such a block.
-    let target = if has_block {
-        Some(config.target(name)?)
-    } else if needs_key || (is_undeclared_remote && config.has_target(&TargetName::State)) {
-        Some(config.target(&TargetName::State)?)
-    } else {
-        None
-    };
-
-    let enforced = target.as_ref().is_some_and(|target| target.enforced);
-    let methods = target.map(|target| target.methods).unwrap_or_default();
-    let team = methods
-        .first()
-        .and_then(|method| providers.blocks.team_of_method(method));
-
-    // OpenTofu reads a remote state unencrypted if no block names it, and so does keyhost. The
-    // exception is a team key, which prevents forgery only if all other data is rejected.
-    let is_plaintext_implied = methods.is_empty() || (is_undeclared_remote && team.is_none());
-    let mut readers: Vec<_> = methods.into_iter().map(Key::Own).collect();
-    if is_plaintext_implied {
-        readers.push(Key::Other(OtherMethod::Unencrypted));
+    if config.has_methods(name) {
+        let target = config.target(name)?;
+        return Ok(Decision {
+            team: providers.blocks.team_of_method(&target.methods[0]),
+            enforced: target.enforced,
+            readers: target.methods.into_iter().map(Key::Own).collect(),
+        });
     }
 
+    // Such a file hides the configuration of a parent directory, which may encrypt the state.
+    if config.has_target(&TargetName::Plan) && !config.is_module() {
+        return Err(ConfigError::from(message!(
+            "the configuration has a `plan` block, but no `state` block",
+            help = "add a `state` block; to leave states unencrypted, give it a `method \"unencrypted\"`"
+        )));
+    }
+
+    // The configuration is only for tokens or ephemeral values, or it is a module's own
+    // `encryption` block, in which a missing target is unencrypted.
     Ok(Decision {
-        readers,
-        enforced,
-        team,
-        excluded: Vec::new(),
+        readers: vec![Key::Other(OtherMethod::Unencrypted)],
+        enforced: false,
+        team: None,
     })
-}
-
-/// Adds the keys of the relatives that may read the target, and records the others as excluded.
-fn add_relatives(
-    decision: &mut Decision,
-    providers: &KeyProviders<'_>,
-    name: &TargetName,
-    circumstances: &Circumstances<'_>,
-    migration: &Migration,
-) {
-    let uses_team = decision.team.is_some() || has_team(providers);
-
-    for (position, relative) in circumstances.relatives.iter().enumerate() {
-        let is_admitted = if matches!(migration, Migration::From(OtherMethod::Parent)) {
-            true
-        } else if !circumstances.is_dependency {
-            !uses_team && !decision.enforced
-        } else if uses_team {
-            // A team's dependency must have a team key too, because outsiders can forge data for,
-            // say, a list of public keys. An earlier load of the team's own configuration does not
-            // count, because it may still accept a retired generation.
-            !relative.is_own && has_team(relative.providers)
-        } else {
-            // Any relative may be the dependency's real configuration, even under `enforced`.
-            true
-        };
-        if !is_admitted {
-            decision.excluded.push(position);
-            continue;
-        }
-
-        // A relative with no block for this target offers the keys of its `state` block. An invalid
-        // one offers none. It is not recorded as excluded, because admitting it would not help.
-        let needs_key = true;
-        let Ok(theirs) = decide_alone(relative.providers, name, needs_key) else {
-            continue;
-        };
-
-        // A relative lends only `aes_gcm` keys, so it never makes the module accept plaintext.
-        let ciphers = theirs
-            .own()
-            .filter(|named| matches!(named.method, Method::AesGcm { .. }))
-            .map(|named| Key::Relative(position, named.clone()));
-        decision.readers.extend(ciphers);
-    }
-}
-
-/// Whether a configuration encrypts its states with a team key.
-fn has_team(providers: &KeyProviders<'_>) -> bool {
-    providers.blocks.team_of(&TargetName::State).is_some()
 }
 
 impl Decision {
@@ -221,7 +127,6 @@ impl Key {
     pub(crate) fn is_plaintext(&self) -> bool {
         match self {
             Self::Own(named) => matches!(named.method, Method::Unencrypted),
-            Self::Relative(..) => false,
             Self::Other(method) => *method == OtherMethod::Unencrypted,
         }
     }

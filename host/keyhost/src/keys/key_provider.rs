@@ -54,7 +54,7 @@ use keyhost_secrets::secret::KeyPair;
 use keyhost_secrets::threads::side_by_side;
 
 use super::callbacks::{Callbacks, User};
-use super::decision::{Circumstances, Decision, decide};
+use super::decision::{Decision, decide};
 use super::loaded::Components;
 use super::migration::Migration;
 use super::recovery::RecoveryIdentity;
@@ -458,9 +458,9 @@ impl<'a> KeyProviders<'a> {
             .collect())
     }
 
-    /// Calls [`decide`] for a module on its own, without a migration.
+    /// Calls [`decide`] without a migration.
     pub(crate) fn decide(&self, name: &TargetName) -> std::result::Result<Decision, ConfigError> {
-        decide(self, name, &Circumstances::default(), &Migration::None)
+        decide(self, name, &Migration::None)
     }
 
     /// Whether an agent is available to answer this process's requests.

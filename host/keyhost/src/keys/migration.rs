@@ -1,5 +1,7 @@
 //! Moving states from or to a method that keyhost is not configured to use.
 
+use std::path::PathBuf;
+
 /// A change of the method that encrypts states.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -9,7 +11,7 @@ pub enum Migration {
     None,
     /// `tofu` also reads states with this method.
     From(OtherMethod),
-    /// `tofu` writes states with this method.
+    /// [`Module::rekey`](crate::tofu::Module::rekey) writes states with this method.
     To(OtherMethod),
 }
 
@@ -24,9 +26,18 @@ pub enum OtherMethod {
     OpenTofu,
     /// A `method.TYPE.NAME` that the module or an inherited `TF_ENCRYPTION` declares.
     Module(String),
-    /// The keys of parent configurations, which are otherwise not tried for an `enforced` state.
-    /// Only for [`Migration::From`].
+    /// The keys of parent configurations. Only for [`Migration::From`].
     Parent,
+    /// Another team key file, with the settings of the `keyhost.hcl` beside it. Only for
+    /// [`Migration::From`].
+    KeyFile(PathBuf),
+}
+
+impl OtherMethod {
+    /// Whether this is the key of another configuration of keyhost, for which `tofu` gets no method.
+    pub(crate) fn is_other_config(&self) -> bool {
+        matches!(self, Self::Parent | Self::KeyFile(_))
+    }
 }
 
 impl Migration {
@@ -42,15 +53,12 @@ impl Migration {
     /// `unencrypted`.
     pub(crate) fn adds_method(&self) -> bool {
         self.method()
-            .is_some_and(|method| *method != OtherMethod::Parent)
+            .is_some_and(|method| !method.is_other_config())
     }
 
     /// Whether the module's own `encryption` block must still be able to read the state afterwards.
     pub(crate) fn keeps_own_block(&self) -> bool {
-        matches!(
-            self,
-            Self::None | Self::From(OtherMethod::Unencrypted | OtherMethod::Parent)
-        )
+        !self.adds_method() || *self == Self::From(OtherMethod::Unencrypted)
     }
 
     /// Whether `tofu` evaluates a method of the module, which may need secrets from the environment.

@@ -1,33 +1,32 @@
 //! Refuses to write with a key that a leftover `TF_ENCRYPTION` puts in place of the configured one.
 
+use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::{Message, message, shell_word};
 
 use super::key_provider::KeyProviders;
 use super::key_provider::selection::{selects_key, writer};
-use crate::error::{Result, strictly};
+use crate::error::Result;
 
 pub(crate) const UNSET: &str = "run `unset TF_ENCRYPTION`";
 
-/// Call this before a state or plan is written. Without `strict` or a team key, the variable takes
-/// precedence, as in OpenTofu. For a provider's attributes, see [`replaced_attribute`].
+/// Call this before a state or plan is written. For a provider's attributes, see
+/// [`replaced_attribute`].
 pub(crate) fn check(providers: &KeyProviders<'_>) -> Result<()> {
     let config = providers.config;
+    // In a module's own `encryption` block, the variable takes precedence, as in OpenTofu.
+    if config.is_module() {
+        return Ok(());
+    }
+
     for name in [TargetName::State, TargetName::Plan] {
         let Some(setting) = config.overridden_key(&name) else {
             continue;
         };
 
-        let message = message!("TF_ENCRYPTION replaces the configured key with its own {setting}");
-        let mut message = if has_team_key(providers, &name) {
-            message.cause(&format!("the {name} would not get the team key"))
-        } else if config.is_strict() {
-            strictly(message)
-        } else {
-            continue;
-        };
-
+        let mut message =
+            message!("TF_ENCRYPTION replaces the configured key with its own {setting}");
         if name == TargetName::State {
             let method = shell_word(&config.target(&name)?.methods[0].address);
             message = message.help(format!(
@@ -39,11 +38,11 @@ pub(crate) fn check(providers: &KeyProviders<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Describes an attribute that selects the state's key, if `TF_ENCRYPTION` replaces the file's value
-/// with another. The variable may always supply a secret, or an attribute that the file omits.
-pub(crate) fn replaced_attribute(providers: &KeyProviders<'_>) -> Option<Message> {
+/// Finds a block in which `TF_ENCRYPTION` replaces the value of an attribute that selects the state's
+/// key. The variable may always supply a secret, or an attribute that the file omits.
+pub(crate) fn replaced_attribute(providers: &KeyProviders<'_>) -> Option<(Address, Message)> {
     let config = providers.config;
-    let file = config.without_override()?;
+    let file = config.without_override().filter(|_| !config.is_module())?;
     let blocks = config.providers_behind(&writer(providers, &TargetName::State)?);
 
     // Only secrets select a key that is derived locally.
@@ -66,15 +65,10 @@ pub(crate) fn replaced_attribute(providers: &KeyProviders<'_>) -> Option<Message
         let name = used
             .keys()
             .find(|name| is_replaced(name) && selects_key(providers, block, name))?;
-        Some(message!(
+        let message = message!(
             "TF_ENCRYPTION replaces `{name}` in {block}, which may select another key",
             help = "{UNSET}; if the variable is meant to set `{name}`, remove that attribute from the file"
-        ))
+        );
+Some((block.clone(), message))
     })
-}
-
-/// Whether the target would have a team key without `TF_ENCRYPTION`.
-fn has_team_key(providers: &KeyProviders<'_>, name: &TargetName) -> bool {
-    let own = providers.config.without_override();
-    own.is_some_and(|own| providers.for_config(own).blocks.team_of(name).is_some())
 }

@@ -18,9 +18,11 @@ use serde::Serialize;
 
 use super::envelope::Envelope;
 use super::external_key_provider::metadata::unwrap;
+use super::key_provider::KeyProviders;
 use super::key_provider::metadata::StoredMetadata;
 use super::team::metadata::GenerationRef;
 use super::team::trace::Trace;
+use crate::error::{Result, failure};
 
 pub use keyhost_native::Recipient;
 
@@ -312,6 +314,38 @@ impl Readers {
         }
 
         self.age_part().changes(&new.age_part())
+    }
+
+    /// Describes the readers that `new` adds, except those that a team key file lists.
+    fn added_outside_team(&self, new: &Self) -> Vec<String> {
+        let new = match new.generation {
+            Some(_) => &new.age_part(),
+            None => new,
+        };
+        if !self.differs_from(new) {
+            return Vec::new();
+        }
+        new.without(self).labels()
+    }
+}
+
+impl KeyProviders<'_> {
+    /// Call this before encrypted data with the readers `old` is re-encrypted for `new`.
+    ///
+    /// # Errors
+    /// If that adds a reader whom the user does not [confirm](crate::Callbacks::confirm_new_readers).
+    #[doc(hidden)]
+    pub fn confirm_readers(&self, old: &Readers, new: &Readers) -> Result<()> {
+        let added = old.added_outside_team(new);
+        if added.is_empty() || self.user.callbacks.confirm_new_readers(&added) {
+            return Ok(());
+        }
+
+        Err(failure(message!(
+            "refusing to add a reader without a confirmation",
+            causes = added,
+            help = "update your checkout, because it may list someone who was removed; if it is current, add --allow-new-readers"
+        )))
     }
 }
 

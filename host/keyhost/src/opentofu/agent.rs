@@ -68,6 +68,9 @@ pub use client::Client;
 pub use options::Options;
 pub use session::Session;
 
+/// The environment variable that makes Terragrunt read a dependency's outputs through `tofu`.
+pub(crate) const NO_DIRECT_OUTPUTS: &str = "TG_NO_DEPENDENCY_FETCH_OUTPUT_FROM_STATE";
+
 /// Holds configurations and their keys. A [`Server`](crate::agent::Server) shares it with other
 /// processes.
 pub struct Agent {
@@ -456,7 +459,7 @@ impl Agent {
 
         // Terragrunt could otherwise read a dependency's outputs straight from the bucket. It would
         // then accept an unencrypted `outputs` field, which anyone with write access can add.
-        command.env("TG_NO_DEPENDENCY_FETCH_OUTPUT_FROM_STATE", "true");
+        command.env(NO_DIRECT_OUTPUTS, "true");
 
         // Serializing fails only for a path that is not UTF-8. The error is ignored, because a
         // client's JSON request could not contain such a path either.

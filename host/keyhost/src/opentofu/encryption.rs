@@ -42,7 +42,7 @@ use super::state_resolution::survey::Survey;
 use super::state_resolution::tree::Tree;
 use crate::error::{Result, failure};
 use crate::keys::key_provider::KeyProviders;
-use crate::keys::migration::{Migration, OtherMethod};
+use crate::keys::migration::Migration;
 use crate::keys::overridden;
 use crate::paths::{canonical, directory_of};
 use blocks::Blocks;
@@ -149,9 +149,14 @@ impl Encryption {
     ///
     /// # Errors
     /// If the configuration has no target, or a method that `tofu` cannot be given, if the
-    /// migration would leave an enforced target unencrypted, or if `TF_ENCRYPTION` replaces a team
-    /// key or the key of a `strict` configuration for a command that writes.
+    /// migration would leave an enforced target unencrypted, or if `TF_ENCRYPTION` replaces the
+    /// key of a command that writes. [`Migration::To`] is only for [`Module::rekey`](crate::tofu::Module::rekey).
     pub fn render(&self, agent: &Agent, invocation: &Invocation) -> Result<Zeroizing<String>> {
+        // `tofu` truncates a local state before it tries the method, and would save plans unencrypted.
+        if matches!(self.migration, Migration::To(_)) {
+            return Err(failure("only a rekey can move states to another method"));
+        }
+
         let unit = invocation.unit(agent)?;
         // A leftover `TF_ENCRYPTION` may have replaced the configured key with an unencrypted
         // method. `tofu` would never call the agent then, so its writes are checked here, even a
@@ -226,9 +231,9 @@ impl Encryption {
         invocation: &Invocation,
         survey: &Survey,
     ) -> Result<Zeroizing<String>> {
-        if self.migration == Migration::To(OtherMethod::Parent) {
+        if matches!(&self.migration, Migration::To(method) if method.is_other_config()) {
             return Err(failure(
-                "states can be migrated only from a parent's key, not to it",
+                "states can be migrated only from another configuration's key, not to it",
             ));
         }
         // The agent needs the same program if it starts a `tofu` itself, to read a state's key.
@@ -238,7 +243,7 @@ impl Encryption {
         let providers = session.providers();
         let mut targets = targets(providers, survey, &self.migration)?;
         // A scratch module opens the real backend. Its `state` target is what refuses a write, so
-        // it needs one even if the configuration encrypts only plans.
+        // it needs one even for a module's own block that encrypts only plans.
         if self.scope == Scope::State && self.access == Access::ReadOnly {
             ensure_state_target(&mut targets);
         }
@@ -254,10 +259,6 @@ impl Encryption {
 
 /// Adds the modules in which a wrapper is likely to start `tofu`.
 fn survey_for_wrapper(survey: &mut Survey, agent: &Agent, unit: &Unit, invocation: &Invocation) {
-    // It may also start `tofu` in a module that the search below misses. A team key refuses
-    // unencrypted remote states, so it then needs a default even if no surveyed module reads one.
-    survey.is_incomplete = true;
-
     let lookup = &agent.resolver.lookup;
     if lookup.searches_for_configs {
         // A configuration that keyhost has searched for applies to the modules below it.

@@ -44,7 +44,7 @@ use super::server::key_check::proof::Proof;
 use super::state_resolution::loader::Loaded;
 use super::state_resolution::resolver::Unit;
 use crate::error::{Error, RekeyError, Result, TofuError, failure};
-use crate::keys::decision::{Circumstances, Key, decide};
+use crate::keys::decision::{Key, decide};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::output::Output;
@@ -368,7 +368,7 @@ impl Module<'_> {
         Ok(self.runner.agent().session(&self.unit(workspace)?.loaded))
     }
 
-    /// Warns or fails if the new key may be the wrong one, such as that of another environment.
+    /// Fails if the new key may be the wrong one, such as that of another environment.
     /// A [`Proof`] says whether the state has the configured key already, which settles such
     /// doubts.
     fn check_key(
@@ -387,13 +387,22 @@ impl Module<'_> {
                 Some(Proof::for_write(providers, &changes))
             }
             // The state is unencrypted or needs a fallback, so it does not confirm the key.
-            Goal::Key(_) => Some(Proof::Unreadable),
+            Goal::Key(_) => Some(Proof::Unconfirmed),
             // OpenTofu's own key provider gets the configured settings, so they must be right too.
             Goal::Other(OtherMethod::OpenTofu) => Some(Proof::for_write(providers, &[])),
             // The state does not get the configured key at all.
             Goal::Other(_) => None,
         };
-        check_rekey(self, providers, workspace, proof, run)
+        check_rekey(self, providers, workspace, proof, run)?;
+
+        // A state without keyhost's metadata is being adopted, and has had no list of readers.
+        if run == RekeyMode::Real && !snapshot.metadata.is_empty() {
+            providers.confirm_readers(
+                &Readers::of(&snapshot.metadata),
+                &Readers::of(&goal.metadata()),
+            )?;
+        }
+        Ok(())
     }
 
     fn result(&self, workspace: &str, goal: &Goal, before: &Before) -> Result<Rekeyed> {
@@ -432,13 +441,10 @@ impl Module<'_> {
         let session = agent.session(&unit.loaded);
         let providers = session.providers();
 
-        let alone = Circumstances::default();
-        let named = match decide(providers, &TargetName::State, &alone, migration)?.writer() {
+        let named = match decide(providers, &TargetName::State, migration)?.writer() {
             Key::Own(named) if !matches!(named.method, Method::Unencrypted) => named.clone(),
             Key::Other(method) => return Ok(Goal::Other(method.clone())),
-            // The configured method is `unencrypted`. A `Relative` is another configuration's key,
-            // which cannot occur because `alone` lists no other configurations.
-            Key::Own(_) | Key::Relative(..) => return Ok(Goal::Other(OtherMethod::Unencrypted)),
+            Key::Own(_) => return Ok(Goal::Other(OtherMethod::Unencrypted)),
         };
 
         let address = named

@@ -8,3 +8,4 @@ pub mod guard;
 pub mod leftovers;
 
 mod remote;
+mod unprotected;

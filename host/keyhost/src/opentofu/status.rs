@@ -34,7 +34,6 @@ use super::encryption::Access;
 use super::runner::module::Module;
 use super::runner::process::Observed;
 use super::safeguards::guard::Unguarded;
-use super::server::decrypt::RESTORE_STATE_BLOCK;
 use super::server::key_check::own_command::review_inputs;
 use super::server::key_check::proof::Proof;
 use super::state_resolution::neighbour;
@@ -164,7 +163,7 @@ impl Module<'_> {
         let mut status = self.compare(workspace, &session)?;
         let providers = session.providers();
 
-        self.review_rekey(workspace, &unit, providers, &mut status)?;
+        self.review_rekey(workspace, &unit, providers, &mut status);
 
         let decision = providers.decide(&TargetName::State)?;
         if let Some(team) = &decision.team {
@@ -196,18 +195,18 @@ impl Module<'_> {
         unit: &Unit,
         providers: &KeyProviders<'_>,
         status: &mut Status,
-    ) -> Result<()> {
+    ) {
         let module = unit.site.source();
         let proof = status.proof(providers);
         // This warns if the user's own `tofu` would select another key. It returns a variable that
         // selects the key, and may have another environment's value.
-        let doubtful_variable = review_inputs(self, providers, workspace, proof)?;
+        let doubtful_variable = review_inputs(self, providers, workspace, proof);
 
         // A nearer `keyhost.hcl` or key file, which this command passes over, may be meant for the
         // state. That does not matter if there is no state, or it has the configured key.
         let passed_over = match proof {
             Proof::Absent | Proof::Confirms => None,
-            _ => PassedOver::find(providers, module).advice(),
+            _ => PassedOver::find(providers, module).and_then(PassedOver::advice),
         };
 
         // A comparison with a key from `TF_ENCRYPTION` says nothing about the configured one.
@@ -217,19 +216,15 @@ impl Module<'_> {
         {
             status.problems.push(error.explain().summary().to_owned());
             status.instead_of_rekey = Some(overridden::UNSET.to_owned());
-            return Ok(());
+            return;
         }
 
         status.instead_of_rekey = if status.is_foreign {
             // With keyhost's key, the state could not be read in its own directory.
             Some(neighbour::advice(module))
-        } else if status.is_undecryptable() && !providers.config.has_target(&TargetName::State) {
-            // The configuration may have lost its `state` block, without which a rekey fails.
-            Some(RESTORE_STATE_BLOCK.to_owned())
         } else {
             passed_over.or_else(|| doubtful_variable.map(|name| before_rekey(providers, name)))
         };
-        Ok(())
     }
 
     fn review_team(
@@ -456,7 +451,7 @@ impl Status {
             Proof::Absent
         } else if !has_own_key {
             // This includes an unencrypted state, and one that only a fallback decrypts.
-            Proof::Unreadable
+            Proof::Unconfirmed
         } else if self.changes_access {
             Proof::OtherReaders
         } else {

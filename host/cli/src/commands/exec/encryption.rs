@@ -11,9 +11,7 @@
 //! - A *wrapper* is any other program, such as Terragrunt or a script. It may never start `tofu`,
 //!   so it runs too, and the problem is left for a `tofu` that it does start.
 //!
-//! A migration adds two exceptions. It makes a failure to generate the value fatal for every
-//! command but `terraform`. And `--migrate-to` writes with another method, so it needs no key for
-//! new data.
+//! A migration makes a failure to generate the value fatal for every command but `terraform`.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -55,7 +53,7 @@ pub(super) struct Setup {
     /// The configuration of the module in which the command starts.
     pub(super) module: Arc<Session>,
     pub(super) invocation: Invocation,
-    /// From `--migrate-from` or `--migrate-to`.
+    /// From `--migrate-from`.
     pub(super) migration: Migration,
     /// Whether the command inherits the variables that hold secrets.
     pub(super) keeps_environment: bool,
@@ -76,11 +74,10 @@ impl Setup {
             inputs.environment.retain(|(_, value)| !value.is_empty());
         }
 
-        let mut migration = match (&command.migrate_from, &command.migrate_to) {
-            (Some(method), _) => Migration::From(method.clone()),
-            (_, Some(method)) => Migration::To(method.clone()),
-            (None, None) => Migration::None,
-        };
+        let mut migration = command
+            .migrate_from
+            .clone()
+            .map_or(Migration::None, Migration::From);
         // `tofu` evaluates a method of the module itself, and may need secret variables for that.
         // As the manual says, naming the method is enough, even if `has_moved` replaces it below.
         let keeps_environment = command.keep_env || migration.uses_module_method();
@@ -96,7 +93,7 @@ impl Setup {
         };
         let mut agent = load(inputs.clone())?;
         if migration.uses_module_method() && agent.root().config().is_overridden() {
-            // The inherited `TF_ENCRYPTION` defines the method to migrate from or to, so it must
+            // The inherited `TF_ENCRYPTION` defines the method to migrate from, so it must
             // not override keyhost's own configuration. Load again without it.
             agent = load(Inputs {
                 encryption: None,
@@ -111,15 +108,17 @@ impl Setup {
             advice::select_team_key(&key);
         }
 
+        invocation.check_unprotected(&agent)?;
+
         // The command does not inherit a `TF_VAR_…` that holds one of keyhost's secrets, so
         // `tofu` could silently use the variable's default. The agent checks that when `tofu`
         // requests a new key, but a `tofu` that encrypts nothing requests none. The check assumes
         // that `tofu` gets no such variable, which need not hold with `--env`.
-        if invocation.is_tofu() && !encrypts_new_data(&module, command) && command.env.is_empty() {
+        if invocation.is_tofu() && !encrypts_new_data(&module) && command.env.is_empty() {
             invocation.check_hidden(&agent)?;
         }
 
-        if let Migration::From(method) | Migration::To(method) = &mut migration
+        if let Migration::From(method) = &mut migration
             && has_moved(method, &invocation, &module, &inputs)
         {
             // `tofu` cannot see the block, so use OpenTofu's own key provider with the configured
@@ -167,10 +166,6 @@ impl Setup {
         let Err(error) = unlocked else {
             return Ok(());
         };
-        // `--migrate-to` needs no key for new data, so it continues whatever the error is.
-        if matches!(self.migration, Migration::To(_)) {
-            return Ok(());
-        }
 
         // A command that writes no state can run with settings that need no such key.
         if mode == Mode::ReadOnly || self.invocation.only_manages_workspaces(&self.agent) {
@@ -268,11 +263,11 @@ impl Setup {
 }
 
 /// Whether `tofu` will encrypt a state or plan with a key from keyhost.
-fn encrypts_new_data(module: &Session, command: &Exec) -> bool {
+fn encrypts_new_data(module: &Session) -> bool {
     let is_plain = [TargetName::State, TargetName::Plan]
         .iter()
         .all(|name| tofu::is_unencrypted(module.config(), name));
-    module.has_targets() && !is_plain && command.migrate_to.is_none()
+    module.has_targets() && !is_plain
 }
 
 /// Fails if the directory that `-chdir` names cannot be entered.

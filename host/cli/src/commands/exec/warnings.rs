@@ -9,8 +9,7 @@ use std::path::Path;
 
 use keyhost::team::Selector;
 use keyhost::tofu::diagnosis::{self, Finding};
-use keyhost::tofu::{self, Migration, Mode};
-use keyhost_config::target::TargetName;
+use keyhost::tofu::{Migration, Mode};
 use keyhost_secrets::message::message;
 
 use super::encryption::{Setup, TfEncryption};
@@ -27,14 +26,6 @@ pub(super) fn warn_before(command: &Exec, setup: &Setup) {
 
     if !setup.expects_tofu(command) {
         return;
-    }
-    for (name, is_written) in [
-        (TargetName::State, command.migrate_to.is_none()),
-        (TargetName::Plan, setup.invocation.saves_plan),
-    ] {
-        if is_written && tofu::is_unencrypted(config, &name) {
-            stderr::warning(&message!("the {name} stays unencrypted, as configured"));
-        }
     }
 
     // During a migration, the state is expected to differ from the configuration.
@@ -88,7 +79,7 @@ fn warn_if_keys_unused(command: &Exec, setup: &Setup) {
     // Without targets, the settings provide no key, and only let the agent check modules.
     let provides_keys = setup.module.has_targets()
         && matches!(setup.tf_encryption, Some(TfEncryption::Settings(_)));
-    let is_for_keys = provides_keys && command.addresses.is_empty() && command.migrate_to.is_none();
+    let is_for_keys = provides_keys && command.addresses.is_empty();
     if is_unused && is_for_keys {
         stderr::warning(&message!(
             "the command requested no key; only tofu reads TF_ENCRYPTION, and a script must not replace it"

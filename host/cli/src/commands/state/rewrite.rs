@@ -9,6 +9,7 @@ use anyhow::{Context, ensure};
 use keyhost::envelope::Kind;
 use keyhost::file::LockedFile;
 use keyhost::key_provider::metadata::StoredMetadata;
+use keyhost::readers::Readers;
 use keyhost::state::Sealed;
 use keyhost::unit::StatePaths;
 use keyhost_config::Config;
@@ -30,6 +31,8 @@ pub(super) struct Outcome {
     pub(super) fallback: Option<String>,
     /// The earlier metadata, if one method decrypted the file and encrypted it again.
     pub(super) metadata: Option<StoredMetadata>,
+    /// The earlier readers, if an encrypted file was rotated.
+    pub(super) readers: Option<Readers>,
 }
 
 /// Applies `change` to every file. Nothing is written for a file that fails. `verb` is the past
@@ -77,6 +80,10 @@ pub(super) fn run(
             if outcome.changed
                 && let Sealed::Envelope(envelope) = &sealed
             {
+                if let Some(old) = &outcome.readers {
+                    let new = Readers::of_envelope(envelope);
+                    targets.providers.confirm_readers(old, &new)?;
+                }
                 check_encryption(&targets, path, written, envelope.kind())?;
             }
 

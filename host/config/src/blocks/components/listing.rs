@@ -113,7 +113,6 @@ impl Listing {
 
     fn add(&mut self, file: &Path, sources: &Sources, body: &Body) -> Result<(), ConfigError> {
         assemble::check(sources, body)?;
-        assemble::strict(sources, body)?;
 
         let scope = Scope::of_values();
         let evaluator = Evaluator::new(sources, &scope);

@@ -108,15 +108,15 @@ fn targets_can_be_written_in_json() {
 
 #[test]
 fn missing_and_invalid_targets_are_reported() {
-    let state = "state {\n method = method.external.new\n}";
+    let plan = "plan {\n method = method.external.new\n}";
     for (name, part) in [
-        (TargetName::Plan, "f has no plan block"),
+        (TargetName::State, "f has no state block"),
         (
             TargetName::Remote("x".to_owned()),
             "f has no remote_state_data_source \"x\" block",
         ),
     ] {
-        let error = target(state, &name).expect_err("missing");
+        let error = target(plan, &name).expect_err("missing");
         assert!(error.starts_with(part), "{error}");
     }
     for (targets, part) in [

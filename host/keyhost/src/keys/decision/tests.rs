@@ -7,53 +7,42 @@ use keyhost_config::source::Source;
 use keyhost_config::syntax::Syntax;
 use keyhost_config::target::TargetName;
 
-use super::{Circumstances, Key, Relative, decide};
+use super::{Key, decide};
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::{Cache, Config, Inputs, KeyProviders, NoLog};
 
-/// The data, the module's targets, the command, the key that writes, and the keys that read.
-///
-/// The parent's configuration has `state: parent`, unless the row names its targets.
+/// The data, the module's targets, the migration, the key that writes, and the keys that read.
 #[rustfmt::skip]
-const TABLE: [[&str; 5]; 27] = [
-    ["State", "`state: new, old`", "", "new", "new, old, parent"],
-    ["State", "`state: new, plain`", "", "new", "new, plain, parent"],
-    ["State", "`state: plain, old`", "", "plain", "plain, old, parent"],
-    ["State", "`state: new` (enforced)", "", "new", "new"],
-    ["State", "`state: team, old`", "", "team", "team, old"],
-    ["State", "`state: team`", "`--migrate-from parent`", "team", "team, parent"],
-    ["State", "`state: team`", "`--migrate-from unencrypted`", "team", "team, plain"],
-    ["State", "`state: team`", "`--migrate-from opentofu`", "team", "team, opentofu"],
-    ["State", "`state: team`", "`--migrate-to opentofu`", "opentofu", "opentofu, team"],
-    ["State", "`state: new` (enforced)", "The same `exec` also uses a workspace that has another key", "new", "new"],
-    ["State", "`state: team`", "The same `exec` also uses a workspace that has another key", "team", "team"],
-    ["State", "`state: new` (enforced)", "Terragrunt reads a dependency that keyhost cannot identify", "new", "new, parent"],
-    ["State", "`state: team`", "Terragrunt reads a dependency that keyhost cannot identify", "team", "team"],
-    ["State", "`state: team`; parent `state: team2`", "Terragrunt reads a dependency that keyhost cannot identify", "team", "team, team2"],
-    ["State", "`state: new`", "`tofu` applies a saved plan, and the key depends on the location", "new", "new"],
-    ["Plan", "`state: team`, `plan: team`", "`--migrate-from unencrypted`", "team", "team"],
-    ["Plan", "`state: team`, `plan: team`", "`--migrate-to opentofu`", "plain", "plain"],
-    ["Plan", "`state: team`", "", "plain", "plain"],
-    ["Plan", "`state: team`", "A wrapper runs, and the starting configuration encrypts plans", "team", "team"],
-    ["Remote state `a`", "`state: new, old`", "", "", "new, old, plain, parent"],
+const TABLE: [[&str; 5]; 22] = [
+    ["State", "`state: new, old`", "", "new", "new, old"],
+    ["State", "`state: new, plain`", "", "new", "new, plain"],
+    ["State", "`state: plain, old`", "", "plain", "plain, old"],
+    ["State", "`state: team`", "from parent", "team", "team"],
+    ["State", "`state: team`", "from unencrypted", "team", "team, plain"],
+    ["State", "`state: team`", "from opentofu", "team", "team, opentofu"],
+    ["State", "`state: team`", "to opentofu", "opentofu", "opentofu, team"],
+    ["State", "", "", "plain", "plain"],
+    ["Plan", "`state: new, old`", "", "new", "new, old"],
+    ["Plan", "`state: new`", "from unencrypted", "new", "new, plain"],
+    ["Plan", "`state: new`", "from opentofu", "new", "new"],
+    ["Plan", "`state: new`, `plan: old`", "from unencrypted", "old", "old"],
+    ["Plan", "`state: new`, `plan: plain`", "", "plain", "plain"],
+    ["Plan", "`state: new`", "to opentofu", "new", "new"],
+    ["Remote state `a`", "`state: new, old`", "", "", "new, old"],
+    ["Remote state `a`", "`state: new, plain`", "", "", "new, plain"],
     ["Remote state `a`", "`state: team`", "", "", "team"],
-    ["Remote state `a`", "`state: team`", "`--migrate-from unencrypted`", "", "team, plain"],
+    ["Remote state `a`", "`state: team`", "from unencrypted", "", "team, plain"],
     ["Remote state `a`", "`state: team`, `default: old`", "", "", "old"],
     ["Remote state `a`", "`state: team`, `default: new`, `a: old`", "", "", "old"],
     ["Remote state `a`", "`state: team`, `b: old, plain`", "", "", "team"],
     ["Remote state `a`", "`state: new`, `a: team`", "", "", "team"],
-    ["Remote state `a`", "`state: new`, `a: new`; parent `state: parent`, `b: old`", "", "", "new, parent"],
 ];
 
 /// Builds a configuration from targets such as `` `state: new, old`, `a: plain` ``.
 fn config(targets: &str) -> Config {
     let mut text = "method \"unencrypted\" \"plain\" {}\n".to_owned();
-    for name in ["new", "old", "parent", "earlier", "team", "team2"] {
-        let kind = if name.starts_with("team") {
-            "team"
-        } else {
-            "pbkdf2"
-        };
+    for name in ["new", "old", "team"] {
+        let kind = if name == "team" { "team" } else { "pbkdf2" };
         text += &format!("key_provider \"{kind}\" \"{name}\" {{}}\n");
         text += &format!("method \"aes_gcm\" \"{name}\" {{ keys = key_provider.{kind}.{name} }}\n");
     }
@@ -86,9 +75,7 @@ fn config(targets: &str) -> Config {
 
 fn name(key: &Key) -> &str {
     match key {
-        Key::Own(named) | Key::Relative(_, named) => {
-            named.address.rsplit('.').next().expect("valid")
-        }
+        Key::Own(named) => named.address.rsplit('.').next().expect("valid"),
         Key::Other(OtherMethod::Unencrypted) => "plain",
         Key::Other(OtherMethod::OpenTofu) => "opentofu",
         Key::Other(other) => panic!("{other:?}"),
@@ -97,42 +84,22 @@ fn name(key: &Key) -> &str {
 
 /// The key that writes and the keys that read, as the table shows them.
 fn decision(data: &str, targets: &str, command: &str) -> [String; 2] {
-    let (own, parent) = targets
-        .split_once("; parent ")
-        .unwrap_or((targets, "`state: parent`"));
-    let configs = [own, parent, "`state: earlier`"].map(config);
-    let [own, parent, earlier] = configs
-        .each_ref()
-        .map(|it| KeyProviders::new(it, Cache::none(), Arc::new(NoLog)));
-    let relatives = [(&parent, false), (&earlier, true)];
-    let relatives = relatives.map(|(providers, is_own)| Relative { providers, is_own });
-    let mut unit = Circumstances {
-        relatives: &relatives[..1],
-        ..Circumstances::default()
-    };
-    let mut migration = Migration::None;
-    match command {
-        "" => {}
-        "`--migrate-from parent`" => migration = Migration::From(OtherMethod::Parent),
-        "`--migrate-from unencrypted`" => migration = Migration::From(OtherMethod::Unencrypted),
-        "`--migrate-from opentofu`" => migration = Migration::From(OtherMethod::OpenTofu),
-        "`--migrate-to opentofu`" => migration = Migration::To(OtherMethod::OpenTofu),
-        "The same `exec` also uses a workspace that has another key" => {
-            unit.relatives = &relatives;
-        }
-        "Terragrunt reads a dependency that keyhost cannot identify" => unit.is_dependency = true,
-        "`tofu` applies a saved plan, and the key depends on the location" => {
-            unit.may_be_elsewhere = true;
-        }
-        "A wrapper runs, and the starting configuration encrypts plans" => unit.needs_key = true,
+    let config = config(targets);
+    let own = KeyProviders::new(&config, Cache::none(), Arc::new(NoLog));
+    let migration = match command {
+        "" => Migration::None,
+        "from parent" => Migration::From(OtherMethod::Parent),
+        "from unencrypted" => Migration::From(OtherMethod::Unencrypted),
+        "from opentofu" => Migration::From(OtherMethod::OpenTofu),
+        "to opentofu" => Migration::To(OtherMethod::OpenTofu),
         other => panic!("{other}"),
-    }
+    };
     let target = match data {
         "State" => TargetName::State,
         "Plan" => TargetName::Plan,
         _ => TargetName::Remote("a".to_owned()),
     };
-    let decision = decide(&own, &target, &unit, &migration).expect("valid");
+    let decision = decide(&own, &target, &migration).expect("valid");
     let readers = Vec::from_iter(decision.readers.iter().map(name));
     assert_eq!(decision.accepts_plaintext(), readers.contains(&"plain"));
     let is_written = !matches!(target, TargetName::Remote(_));
@@ -150,4 +117,27 @@ fn each_case_has_the_keys_of_the_table() {
         let found = decision(data, targets, command);
         assert_eq!(found, [writer, readers], "{data} | {targets} | {command}");
     }
+}
+
+#[test]
+fn a_target_without_a_block_is_not_enforced() {
+    let config = config("`state: new` (enforced)");
+    let providers = KeyProviders::new(&config, Cache::none(), Arc::new(NoLog));
+
+    assert!(
+        providers
+            .decide(&TargetName::State)
+            .expect("valid")
+            .enforced
+    );
+    assert!(!providers.decide(&TargetName::Plan).expect("valid").enforced);
+}
+
+#[test]
+fn a_plan_block_alone_does_not_leave_states_unencrypted() {
+    let config = config("`plan: new`");
+    let providers = KeyProviders::new(&config, Cache::none(), Arc::new(NoLog));
+
+    let error = providers.decide(&TargetName::State).expect_err("refusal");
+    assert!(error.to_string().contains("no `state` block"), "{error}");
 }

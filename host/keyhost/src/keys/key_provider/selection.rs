@@ -195,6 +195,18 @@ fn is_alias(providers: &KeyProviders<'_>, address: &Address) -> bool {
         && plain_value(providers, address, "kms_key_id").is_some_and(is_alias)
 }
 
+/// Whether a block's non-secret attributes name a key in a service. In any other block, a secret or
+/// a relative path may select the key, and for an alias the login chooses the account.
+pub(crate) fn is_named_in_service(providers: &KeyProviders<'_>, address: &Address) -> bool {
+    match providers.blocks.class(address) {
+        Some(Class::Kms | Class::Network | Class::Program) => true,
+        Some(Class::Native) => {
+            matches!(address.kind(), "aws_kms" | "openbao") && !is_alias(providers, address)
+        }
+        Some(Class::Recipe | Class::Revealing) | None => false,
+    }
+}
+
 /// The web identity of an `aws_kms` block, if it leaves the account to `AWS_ROLE_ARN`. It does not
 /// if `assume_role` goes on to another role. The result may hold a token, so it must not be shown.
 pub(crate) fn role_without_arn(providers: &KeyProviders<'_>, address: &Address) -> Option<Value> {

@@ -2,8 +2,8 @@
 //!
 //! keyhost and `tofu` get their variables and environment separately. If `var.env` selects the key
 //! file and defaults to `dev`, `tofu apply -var env=prod` would encrypt production's state with the
-//! development key. This file describes such findings. `server::key_check` decides which of them
-//! warn or refuse, by the tables in `docs/reference/key-decisions.md`.
+//! development key. This file describes such findings. `server::key_check` decides whether
+//! they stop a command.
 //!
 //! "Own" is keyhost's side, and "theirs" the client's. Each side's value has an [`Origin`]:
 //!
@@ -40,7 +40,6 @@ use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::standalone::is_terragrunt_unit;
 
 pub(crate) use settings::effective;
-pub(crate) use shared_variable::SharedVariable;
 
 /// A client learns whether its value equals a secret that `exec` hid from it. This delay after each
 /// wrong value makes that a slower test of a passphrase than deriving the key.
@@ -61,6 +60,13 @@ pub(crate) struct Comparison<'a> {
     pub(crate) hidden: Vec<String>,
     /// Describes the backend location that the client works on, if that is known.
     pub(crate) location: Option<String>,
+}
+
+/// An input for which the client has, or may have, another value than keyhost.
+pub(crate) struct Difference {
+    pub(crate) message: Message,
+    /// Whether the client is known to work with the other value.
+    pub(crate) is_certain: bool,
 }
 
 /// A `tofu` whose inputs are compared.
@@ -88,6 +94,21 @@ impl<'a> Tofu<'a> {
         Self {
             is_run_by_user: false,
             ..Self::typed(module, command)
+        }
+    }
+
+    /// Whether a value from `origin` is the one with which the user plans. A command such as
+    /// `taint` is rarely given any variables, so the value that it ends up with shows nothing.
+    fn shows_value_from(self, origin: &Origin) -> bool {
+        let carries_variables = self.is_run_by_user && self.command.evaluates_module();
+        match origin {
+            // The user has set `TF_VAR_…` or passed `-var`.
+            Origin::Named(_) => true,
+            Origin::ModuleDefault(_) => carries_variables,
+            // The user's other commands may override `terraform.tfvars`. A command that has
+            // `-var-file` does carry the user's choice of files.
+            Origin::File(_) => carries_variables || self.command.has("var-file"),
+            _ => false,
         }
     }
 
@@ -132,7 +153,7 @@ impl<'a> Comparison<'a> {
         &self,
         tofu: Option<Tofu<'_>>,
         addresses: &[Address],
-    ) -> Vec<Message> {
+    ) -> Vec<Difference> {
         let selection = selection::of(self.providers, addresses);
         let variables = selection
             .variables
@@ -152,16 +173,24 @@ impl<'a> Comparison<'a> {
                 .find_map(|address| self.account_difference(address)),
         };
 
-        variables.chain(setting).chain(account).collect()
+        let settings = setting
+            .into_iter()
+            .chain(account)
+            .map(|message| Difference {
+                message,
+                is_certain: true,
+            });
+        variables.chain(settings).collect()
     }
 
-    fn variable_difference(&self, tofu: Option<Tofu<'_>>, name: &str) -> Option<Message> {
+    fn variable_difference(&self, tofu: Option<Tofu<'_>>, name: &str) -> Option<Difference> {
         let own = self.providers.config.variable_origin(name)?;
         if matches!(own, Origin::Given(_)) {
             return None;
         }
         let theirs = self.throttled_conflict(tofu, name)?;
 
+        let is_certain = tofu.is_none_or(|tofu| tofu.shows_value_from(&theirs));
         let is_unknown = matches!(theirs, Origin::Unknown(_));
         let verb = if is_unknown { "may have" } else { "has" };
         let advice = match tofu {
@@ -175,11 +204,15 @@ impl<'a> Comparison<'a> {
             theirs.to_string()
         };
 
-        Some(message!(
+        let message = message!(
             "keyhost has var.{name} from {own}, but tofu {verb} another value from {theirs}",
             help = "{advice}",
             help = "{RENAME}"
-        ))
+        );
+        Some(Difference {
+            message,
+            is_certain,
+        })
     }
 
     /// Like [`Self::conflicting_origin`], and waits after a wrong guess of a hidden secret.

@@ -9,7 +9,7 @@
 //!
 //! - [`Invocation::stores_data`] is for a check that should spare commands such as `init`.
 //! - [`Invocation::may_write`] says whether a target needs what accompanies a write: copies of its
-//!   metadata, a backup, and the check of the module's own `encryption` block.
+//!   metadata, and the check of the module's own `encryption` block.
 //! - `changes_state` is a guess, which only affects what is prefetched.
 //!
 //! A *unit* is one state with its configuration.
@@ -61,7 +61,7 @@ pub struct Invocation {
     /// Whether the subcommand is `plan`, or Terragrunt's `run plan`.
     pub(super) is_plan: bool,
     pub(super) is_terragrunt: bool,
-    command: CommandLine,
+    pub(crate) command: CommandLine,
 }
 
 impl Invocation {
@@ -131,11 +131,6 @@ impl Invocation {
         let mut command = vec![OsString::from("tofu")];
         command.extend(line.arguments().iter().map(OsString::from));
         Some(Self::new(&command))
-    }
-
-    /// Whether the command is `tofu state`, which neither reads nor writes a plan.
-    pub(crate) fn is_state_command(&self) -> bool {
-        self.is_tofu() && self.command.words().first() == Some(&"state")
     }
 
     /// The file that `tofu state push` reads, relative to [`Invocation::directory`].

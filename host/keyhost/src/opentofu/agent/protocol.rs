@@ -35,7 +35,6 @@ use crate::error::{Blame, Error, Result, failure, plain_failure};
 use crate::keys::credentials::action::CredentialsAction;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::opentofu::state_resolution::caller::Caller;
-use crate::opentofu::state_resolution::loader::Variant;
 use crate::paths::canonical;
 
 /// The protocol version. An agent refuses a request with another one.
@@ -107,11 +106,6 @@ pub(crate) struct Call {
     /// Whether the command re-encrypts the state, as `keyhost rekey` does, and so is expected to
     /// change its readers to the configured ones.
     pub(crate) is_rekey: bool,
-    /// Whether the agent must back up a local state first, because `tofu` is migrating it to a
-    /// method of the module. `tofu` truncates the file before it encrypts, and that method may
-    /// fail.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) needs_backup: bool,
     /// Set if keyhost itself started `tofu`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) expected: Option<Box<Expected>>,
@@ -121,7 +115,7 @@ impl Call {
     /// Whether this is the request for a new key that `tofu` makes when it starts. The agent checks
     /// the key then, before any resource changes. A `tofu` that encrypts nothing makes none.
     pub(crate) fn is_first(&self, stored: Option<&StoredMetadata>) -> bool {
-        stored.is_none() && matches!(self.role, Role::Write { .. } | Role::Export(_))
+        stored.is_none() && matches!(self.role, Role::Write { .. } | Role::Export)
     }
 
     /// Whether `tofu` tries to write a state or plan to which it has only read access. A write to a
@@ -132,13 +126,15 @@ impl Call {
 }
 
 /// The keys that [`Role::Decrypt`] tries.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum DecryptionKeys {
-    /// The readers that [`decide`](crate::keys::decision::decide) returns without a migration.
+    /// Those of the module's own configuration.
     #[default]
     Usual,
-    /// The readers that it returns for `--migrate-from parent`.
+    /// Also those of its parents, for `--migrate-from parent`.
     WithParents,
+    /// Also that of the team key file at this absolute path, for `--migrate-from FILE`.
+    WithKeyFile(PathBuf),
     /// Only the recovery identity.
     Recovery,
 }
@@ -146,8 +142,7 @@ pub(crate) enum DecryptionKeys {
 /// The unencrypted data that `TF_ENCRYPTION` allows.
 ///
 /// A wrapper such as Terragrunt passes one `TF_ENCRYPTION` to modules whose own configurations may
-/// be stricter. The agent refuses such a module if `tofu` would write its data unencrypted. If
-/// `tofu` would only read such data, the agent warns, or refuses under a team key or `enforced`.
+/// be stricter. The agent refuses such a module.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct AllowedPlaintext {
     /// Whether `tofu` reads unencrypted states.
@@ -171,7 +166,7 @@ pub(crate) struct AllowedPlaintext {
 /// How `TF_ENCRYPTION` treats a plan that `tofu` saves.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum NewPlans {
-    /// `TF_ENCRYPTION` encrypts the plan, or the user asked to migrate away from keyhost.
+    /// `TF_ENCRYPTION` encrypts the plan.
     #[default]
     AsRequested,
     /// `TF_ENCRYPTION` selects the `unencrypted` method.
@@ -207,9 +202,9 @@ enum SerializedTarget {
 /// What one block of the generated `TF_ENCRYPTION` is for. `encryption::writer` combines them.
 ///
 /// A writable target starts with an `aes_gcm` method whose key comes from `Write`. Its fallbacks
-/// get their keys from `Read`, and the last one is usually `Decrypt`. For example, if a state still
-/// has a parent directory's key, `tofu` sends its metadata to the key providers, fails to decrypt
-/// with their keys, and then passes the ciphertext to `Decrypt`. A target that must not be written
+/// get their keys from `Read`, and the last one is usually `Decrypt`. For example, if a method was
+/// renamed, `tofu` sends the state's metadata to the key providers, fails to decrypt with their
+/// keys, and then passes the ciphertext to `Decrypt`. A target that must not be written
 /// starts with `Encrypt` instead.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Role {
@@ -226,8 +221,9 @@ pub(crate) enum Role {
     /// A key provider that stores a copy of the encrypting provider's metadata under another
     /// metadata key, such as the one that a module's committed `encryption` block reads.
     Copy,
-    /// The key provider of a method that only decrypts.
-    Read { config: PathBuf, provider: String },
+    /// The key provider of a method that only decrypts. `config` is the identity of its
+    /// configuration, as lossy UTF-8.
+    Read { config: String, provider: String },
     /// A key provider that only passes stored metadata to the agent, which records it for
     /// [`Role::Decrypt`].
     Record,
@@ -239,8 +235,8 @@ pub(crate) enum Role {
     /// unit that must be encrypted.
     Probe,
     /// Like `Probe`, when `tofu` encrypts with copies of a configuration's blocks, instead of keys
-    /// from the agent. The [`Variant`] identifies that configuration.
-    Export(Variant),
+    /// from the agent.
+    Export,
     /// A key provider whose key is never used. Its request lets the agent check [`Call::expected`]
     /// for a command that needs no key.
     Check,
@@ -490,7 +486,6 @@ impl Callback {
             plaintext: AllowedPlaintext::default(),
             keys: DecryptionKeys::default(),
             is_rekey: false,
-            needs_backup: false,
             expected: None,
         };
         Self {

@@ -1,12 +1,10 @@
-//! Detects that a write would change a state's *readers*: those who can decrypt it.
+//! Lets only a rekey change a state's *readers*: those who can decrypt it.
 //!
 //! Every write encrypts for the readers in the checkout's configuration. From an outdated branch,
 //! it could lock out a new colleague or let a removed one back in. So the state's `stored` metadata
-//! is compared with that of the `new` key, for four purposes:
+//! is compared with that of the `new` key, for three purposes:
 //!
-//! - [`warn_about_readers`] warns about any change outside a team key. A team key needs no warning,
-//!   because it refuses a state that is newer than its key file.
-//! - [`refuse_reader_changes`] enforces the `age` setting of that name, for all readers.
+//! - [`check_readers`] refuses any change by a command of `tofu`, with or without the agent.
 //! - [`check_rekey`] keeps a rekey from dropping a team member whom the key file does not list.
 //! - [`check_saved_plan`] takes other readers as a sign that a plan belongs to another location.
 //!
@@ -19,17 +17,17 @@ use std::path::{Path, PathBuf};
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::file;
-use keyhost_secrets::message::{Explain, message};
+use keyhost_secrets::message::Explain;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use super::Agent;
 use super::team_key::{check_key_file_unchanged, check_team_readers};
 use crate::error::{Error, Result, UnitError};
 use crate::keys::envelope::{Contents, Envelope, Kind};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::key_provider::selection::writer;
 use crate::keys::readers::Readers;
 use crate::keys::state::StateEncryption;
 use crate::keys::state::drift::CONTEXTS;
@@ -40,12 +38,9 @@ use crate::opentofu::state_resolution::caller::Caller;
 use crate::opentofu::state_resolution::command_line::CommandLine;
 use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::lookup::Lookup;
-use crate::opentofu::state_resolution::resolver::{Unit, module_suffix};
 use crate::opentofu::state_resolution::site::Site;
 use crate::opentofu::state_resolution::survey::Survey;
 use crate::paths::shown;
-
-const SETTING: &str = "refuse_reader_changes";
 
 /// How a `new` key would change the age recipients, recovery keys or context of stored data.
 pub(crate) fn access_changes(stored: &StoredMetadata, new: &StoredMetadata) -> Vec<String> {
@@ -71,40 +66,6 @@ pub(crate) fn context_changes(stored: &StoredMetadata, new: &StoredMetadata) -> 
     changes
 }
 
-/// Warns if the next write changes the state's readers. This is not an error: either the state
-/// or the checkout is out of date, and only the user knows which.
-pub(crate) fn warn_about_readers(
-    agent: &Agent,
-    unit: &Unit,
-    stored: &StoredMetadata,
-    new: &StoredMetadata,
-) {
-    let changes = access_changes(stored, new);
-    if changes.is_empty() {
-        return;
-    }
-
-    let suffix = module_suffix(unit);
-    let session = agent.session(&unit.loaded);
-    let advice = session.providers().advice_before_rekey(unit.site.source());
-    let help = advice.as_deref().unwrap_or(
-        "run `keyhost rekey` to apply this now; if it is unexpected, update your checkout first",
-    );
-    let warning = message!(
-        "the next write changes who can read the state{suffix}",
-        causes = changes,
-        help = "{help}"
-    );
-
-    // There is advice only if the command may have selected the wrong key: it passes over a nearer
-    // file, or a variable selects the key. Such a warning is repeated after `tofu`'s output.
-    if advice.is_some() {
-        agent.warn_about_key(&warning);
-    } else {
-        agent.warn(&warning);
-    }
-}
-
 /// Refuses a rekey that drops a team's member or recovery key within one generation. A member who
 /// was added on another branch has the team's secret, so the rekey would only hide that access.
 pub(crate) fn check_rekey(stored: &StoredMetadata, new: &StoredMetadata) -> Result<()> {
@@ -115,7 +76,8 @@ pub(crate) fn check_rekey(stored: &StoredMetadata, new: &StoredMetadata) -> Resu
 }
 
 impl KeyProviders<'_> {
-    /// Applies `refuse_reader_changes` for the `tofu` that started this process.
+    /// Applies the agent's check of readers to the `tofu` that started this process. `new` is the
+    /// metadata of a new key from the provider at `address`.
     ///
     /// # Errors
     /// If the state's `stored` and `new` metadata differ in readers.
@@ -126,6 +88,14 @@ impl KeyProviders<'_> {
         stored: &StoredMetadata,
         new: &StoredMetadata,
     ) -> Result<()> {
+        // A block without `--for` does not mark its requests for plans and remote states.
+        let state = self.decide(&TargetName::State)?;
+        let is_for_other_data = self.config.has_target(&TargetName::State)
+            && state.own_providers().all(|own| own != address);
+        if is_for_other_data {
+            return Ok(());
+        }
+
         let environment = Environment::current();
         let caller = Caller::started_by_tofu(&environment);
         check_key_file_unchanged(self, address, &caller.command)?;
@@ -138,8 +108,12 @@ impl KeyProviders<'_> {
             _ => None,
         };
 
-        let new = || Ok(new.clone());
-        refuse_reader_changes(self, address, site.as_ref(), &caller, stored, new)
+        let new = || match writer(self, &TargetName::State) {
+            // The provider is a fallback, so the state will get another one's key.
+            Some(primary) if primary != *address => Ok(self.session_key(&primary)?.metadata),
+            _ => Ok(new.clone()),
+        };
+        check_readers(self, site.as_ref(), &caller, stored, new).map_err(suggest_new_block)
     }
 
     /// Applies the agent's check of a saved plan to the `tofu` that started this process.
@@ -166,17 +140,20 @@ impl KeyProviders<'_> {
             Some(plan) if Readers::of_envelope(&plan).generation == current => TargetName::State,
             _ => TargetName::Plan,
         };
-        check_saved_plan(self, &target, stored, new).map_err(|error| {
-            let module = Survey::of_module(Path::new("."), &Environment::current());
-            if stored.is_none() || !module.reads_remote_state {
-                return error;
-            }
-
-            // A block that was generated by an earlier release, or before `var_files` were
-            // declared, does not mark its requests for remote states either.
-            with_help(&error, "if tofu was reading a remote state, regenerate the `encryption` block with `keyhost init --print hcl`")
-        })
+        check_saved_plan(self, &target, stored, new).map_err(suggest_new_block)
     }
+}
+
+/// A block that keyhost 0.11 generated does not mark its requests for remote states, whose readers
+/// are then compared as if they were the module's own.
+fn suggest_new_block(error: Error) -> Error {
+    if !Survey::of_module(Path::new("."), &Environment::current()).reads_remote_state {
+        return error;
+    }
+    with_help(
+        &error,
+        "if tofu was reading a remote state, regenerate the `encryption` block with `keyhost init --print hcl`",
+    )
 }
 
 /// The saved plan that a `tofu` in `directory` applies, if it is encrypted.
@@ -192,23 +169,18 @@ pub(crate) fn saved_plan(directory: &Path, command: &CommandLine) -> Option<Enve
     }
 }
 
-/// Whether an `age` block in the provider's chain sets `refuse_reader_changes`, to any value. A
-/// generated `encryption` block then marks the requests for plans and remote states as exempt.
-pub(crate) fn may_refuse_reader_changes(providers: &KeyProviders<'_>, address: &Address) -> bool {
-    !blocks_with_setting(providers, address).is_empty()
-}
-
-/// Fails if the setting is on and the command would change the readers. A change of the context
-/// alone is allowed. `new` runs only if needed.
-pub(crate) fn refuse_reader_changes(
+/// Fails if the command would write a state with `stored` metadata for other readers or another
+/// context. A saved plan counts, because it contains the state. `new` runs only if needed.
+pub(crate) fn check_readers(
     providers: &KeyProviders<'_>,
-    address: &Address,
     site: Option<&Site>,
     caller: &Caller,
     stored: &StoredMetadata,
     new: impl FnOnce() -> Result<StoredMetadata>,
 ) -> Result<()> {
-    check_team_readers(providers, address, &caller.command, stored)?;
+    if let Some(address) = writer(providers, &TargetName::State) {
+        check_team_readers(providers, &address, &caller.command, stored)?;
+    }
 
     // Even a plain `init` writes, if the user accepts its offer to copy the local states.
     let source = site.and_then(|site| site.migration_source(&caller.command));
@@ -216,26 +188,23 @@ pub(crate) fn refuse_reader_changes(
         .as_ref()
         .map(Backend::existing_local_states)
         .unwrap_or_default();
-    let only_reads = caller.command.only_reads_state();
+    let only_reads = !caller
+        .readings()
+        .any(|reading| reading.command.stores_data());
     if stored.is_empty() || (only_reads && local_states.is_empty()) {
         return Ok(());
     }
 
-    let mut is_on = false;
-    for block in blocks_with_setting(providers, address) {
-        is_on |= providers.blocks.plain_attributes(&block)?.get(SETTING) == Some(&true.into());
-    }
-    if !is_on {
-        return Ok(());
-    }
-
-    let changes = Readers::of(stored).changes(&Readers::of(&new()?));
+    let changes = access_changes(stored, &new()?);
     if changes.is_empty() {
         return Ok(());
     }
     let error = Error::from(UnitError::ReaderChange(changes));
     if !only_reads {
-        return Err(error);
+        return Err(match caller.command.words()[..] {
+            ["init", ..] => advise_on_copy(&error),
+            _ => error,
+        });
     }
 
     // `tofu` does not offer to copy an empty state, and leaves its file behind for good.
@@ -248,6 +217,17 @@ pub(crate) fn refuse_reader_changes(
         shown(offered)
     );
     Err(with_help(&error, &help))
+}
+
+/// `rekey` cannot reach a state while `tofu init` is moving it to another backend.
+fn advise_on_copy(error: &Error) -> Error {
+    let message = error.explain().without_help();
+    Error::Other {
+        message: message
+            .help("if the change is meant for all workspaces, undo it until the states have moved, and then run `keyhost rekey`")
+            .help("if locations or workspaces have different keys, save each state with `tofu state pull`, move any local state files away, run `tofu init -reconfigure`, and restore each state with `tofu state push` and its own variables"),
+        blame: error.blame(),
+    }
 }
 
 /// The parts of a state that an apply fills.
@@ -283,16 +263,6 @@ fn with_help(error: &Error, help: &str) -> Error {
     }
 }
 
-fn blocks_with_setting(providers: &KeyProviders<'_>, address: &Address) -> Vec<Address> {
-    providers
-        .config
-        .providers_behind(address)
-        .into_iter()
-        .filter(|block| providers.blocks.is_age(block))
-        .filter(|block| providers.config.has_attribute(block, SETTING))
-        .collect()
-}
-
 /// Refuses a saved plan that may belong to a backend location with another key.
 ///
 /// `tofu apply` writes to the location where the plan was made, but keyhost chooses the `new` key
@@ -300,14 +270,14 @@ fn blocks_with_setting(providers: &KeyProviders<'_>, address: &Address) -> Vec<A
 /// readers. Keys that list no readers, such as two passphrases, look alike here. `stored` is the
 /// metadata of `target`, or `None` if the request has none to compare.
 ///
-/// Call it only if the key can depend on the location, because it requires a `plan` block.
+/// Call it only if the key can depend on the location, because it requires encrypted plans.
 pub(crate) fn check_saved_plan(
     providers: &KeyProviders<'_>,
     target: &TargetName,
     stored: Option<&StoredMetadata>,
     new: &StoredMetadata,
 ) -> Result<()> {
-    if !providers.config.has_target(&TargetName::Plan) {
+    if !providers.config.has_methods(&TargetName::Plan) {
         let cause = "the configuration has no `plan` block, so the plan has no key to compare; add one, and plan again";
         return Err(UnitError::SavedPlan(cause.to_owned()).into());
     }

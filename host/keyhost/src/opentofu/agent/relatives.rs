@@ -1,123 +1,102 @@
-//! Finds the other configurations whose keys may read a module's data.
+//! Finds the keys of other configurations, which read a module's data only during a migration.
 //!
-//! When a directory gets its own `keyhost.hcl`, its state still has the parent directory's key
-//! until it is next written. Such a configuration is a *relative*. So are the one that the command
-//! started with, and the module's own file as loaded earlier or for another workspace.
-//!
-//! Anyone who has a relative's key could forge the state. [`decide`] therefore *excludes* relatives
-//! for a module with a team key or `enforced = true`, unless the user passes `--migrate-from
-//! parent`. It is more lenient for a Terragrunt *dependency* whose own configuration is unknown,
-//! because a relative may be that configuration.
-//!
-//! This file describes the relatives to `decide`, and maps its result back to their sessions.
+//! When a directory gets its own `keyhost.hcl`, or a module moves, its state still has the old key.
+//! The configuration of that key is a *relative*. Anyone who has its key could forge the state, so
+//! the user has to name it: `--migrate-from parent` admits the configurations above the module and
+//! the one that the command started with, and `--migrate-from FILE.team` the one beside that file.
 
+use std::path::Path;
 use std::sync::Arc;
 
+use keyhost_config::lookup::FILE_NAME;
+use keyhost_config::method::Method;
 use keyhost_config::target::{NamedMethod, TargetName};
+use keyhost_secrets::message::message;
 
 use super::Agent;
+use super::protocol::DecryptionKeys;
 use super::session::Session;
-use crate::keys::decision::{Circumstances, Decision, Key, Relative, decide};
-use crate::keys::migration::Migration;
+use crate::error::{Result, failure};
+use crate::keys::key_provider::selection::{self, writer};
+use crate::keys::team::TeamBlock;
 use crate::opentofu::state_resolution::loader::Loaded;
-use crate::opentofu::state_resolution::lookup::Origin;
+use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::resolver::Unit;
+use crate::paths::{canonical, shown};
 
-/// The part of a decision that concerns other configurations.
-#[derive(Default)]
-pub(crate) struct Relatives {
-    /// Each configuration with those of its methods that may read the data.
-    pub(crate) admitted: Vec<(Arc<Session>, Vec<NamedMethod>)>,
-    /// Whether `--migrate-from parent` would admit the keys of another file or workspace, and so is
-    /// worth suggesting if decryption fails.
-    pub(crate) excludes_parent: bool,
-}
-
-/// Decides which of the configurations `others` may read a target of `unit`, which is one state
-/// with its configuration. None may if the unit's own target is invalid.
+/// The configurations whose keys may read the data of `unit`, besides its own.
 ///
-/// Nor may any if `may_be_elsewhere`: the command applies a saved plan that could belong to another
-/// backend location. Only decryption with this location's own key proves that it does not.
-pub(crate) fn relatives_among(
+/// # Errors
+/// If a key file is named, and no `keyhost.hcl` beside it encrypts states with that file.
+pub(crate) fn admitted(
     agent: &Agent,
-    others: &[Arc<Loaded>],
+    lookup: &Lookup,
     unit: &Unit,
-    target: &TargetName,
-    migration: &Migration,
-    may_be_elsewhere: bool,
-) -> Relatives {
-    let session = agent.session(&unit.loaded);
-    let own = &unit.loaded.variant;
-    let others: Vec<_> = others.iter().map(|other| agent.session(other)).collect();
-    let relatives: Vec<_> = others
-        .iter()
-        .map(|other| Relative {
-            providers: other.providers(),
-            // A dependency with a team key admits other teams' keys, but not another load of its
-            // own file with the same `var_files`, which may accept a retired generation. The
-            // workspace does not count.
-            is_own: other.identity() == own.identity
-                && other.loaded().variant.variables == own.variables,
-        })
-        .collect();
-
-    let circumstances = Circumstances {
-        relatives: &relatives,
-        is_dependency: unit.site.origin == Origin::Dependency,
-        may_be_elsewhere,
-        // Under a wrapper, `tofu` may encrypt a target that this configuration has no block for.
-        // That target then uses the keys of the `state` block, if there is one. A target that has a
-        // block is not affected.
-        needs_key: session.config().has_target(&TargetName::State),
-    };
-    let Ok(decision) = decide(session.providers(), target, &circumstances, migration) else {
-        return Relatives::default();
-    };
-
-    let mut admitted = Vec::new();
-    for (position, other) in others.iter().enumerate() {
-        let methods = admitted_methods(&decision, position);
-        if !methods.is_empty() {
-            admitted.push((Arc::clone(other), methods));
-        }
-    }
-
-    let excludes_parent = decision
-        .excluded
-        .iter()
-        .any(|position| may_have_other_keys(agent, &others[*position], unit));
-
-    Relatives {
-        admitted,
-        excludes_parent,
-    }
+    keys: &DecryptionKeys,
+) -> Result<Vec<Arc<Loaded>>> {
+    Ok(match keys {
+        DecryptionKeys::Usual | DecryptionKeys::Recovery => Vec::new(),
+        DecryptionKeys::WithParents => agent.resolver.predecessors(lookup, unit),
+        DecryptionKeys::WithKeyFile(file) => vec![config_of_key_file(agent, unit, file)?],
+    })
 }
 
-/// The methods of the relative at `position` that may read the data.
-fn admitted_methods(decision: &Decision, position: usize) -> Vec<NamedMethod> {
+/// The methods that a relative lends for a target. They are all `aes_gcm`, so that a relative never
+/// makes a module accept plaintext. An invalid target has none.
+pub(crate) fn lent_methods(relative: &Session, target: &TargetName) -> Vec<NamedMethod> {
+    let decision = relative.providers().decide(target);
     decision
-        .readers
         .iter()
-        .filter_map(|key| match key {
-            Key::Relative(index, named) if *index == position => Some(named.clone()),
-            _ => None,
-        })
+        .flat_map(|decision| decision.own())
+        .filter(|named| matches!(named.method, Method::AesGcm { .. }))
+        .cloned()
         .collect()
 }
 
-/// Whether a relative encrypts states or plans, and is another file or workspace than the unit's.
-fn may_have_other_keys(agent: &Agent, relative: &Session, unit: &Unit) -> bool {
-    if !relative.has_targets() {
-        return false;
-    }
-    if relative.identity() != unit.loaded.variant.identity {
-        return true;
+/// Whether `--migrate-from parent` would admit the keys of another file, workspace or value, and so
+/// is worth suggesting if decryption fails.
+pub(crate) fn has_parent_key(agent: &Agent, lookup: &Lookup, unit: &Unit) -> bool {
+    let session = agent.session(&unit.loaded);
+    let providers = session.providers();
+    let address = writer(providers, &TargetName::State);
+    let variables = selection::of(providers, address.as_slice()).variables;
+
+    let parents = agent.resolver.predecessors(lookup, unit);
+    parents.iter().any(|parent| {
+        // The unit's own file is among them if the command started in another workspace.
+        let config = &parent.config;
+        let is_other_workspace = config.depends_on_workspace()
+            && agent.environment().workspace(config.directory()) != unit.workspace;
+        let is_other_file = parent.variant.identity != unit.loaded.variant.identity;
+        // Until its `var_files` were declared, the state had the values of the command.
+        let has_other_value = variables.iter().any(|name| {
+            config.variable_origin(name).is_some() && config.has_other_value(name, providers.config)
+        });
+        parent.has_targets() && (is_other_file || is_other_workspace || has_other_value)
+    })
+}
+
+/// Loads the `keyhost.hcl` beside a key file, which knows how to unlock it.
+pub(crate) fn config_of_key_file(agent: &Agent, unit: &Unit, file: &Path) -> Result<Arc<Loaded>> {
+    let unusable = || {
+        failure(message!(
+            "no {FILE_NAME} beside {} encrypts states with that key file",
+            shown(file),
+            help = "add a `key_provider \"team\"` block for that file, and make its method the state's fallback until you have run `keyhost rekey`"
+        ))
+    };
+    let path = file.with_file_name(FILE_NAME);
+    if !path.is_file() {
+        return Err(unusable());
     }
 
-    // The relative is the unit's own file. Its variant need not record a workspace, as that of the
-    // starting configuration does not, so the one that is selected in its directory stands in. A
-    // wrong guess affects only the explanation of a failed decryption.
-    let config = relative.config();
-    config.depends_on_workspace()
-        && agent.environment().workspace(config.directory()) != unit.workspace
+    let loader = &agent.resolver.loader;
+    let loaded = loader.load(&path, &unit.workspace, &unit.site.variables)?;
+    let session = agent.session(&loaded);
+    let blocks = &session.providers().blocks;
+    let team = blocks.team_of(&TargetName::State).ok_or_else(unusable)?;
+    if canonical(&TeamBlock::evaluate(blocks, &team)?.path) != canonical(file) {
+        return Err(unusable());
+    }
+    Ok(loaded)
 }

@@ -9,11 +9,9 @@ use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use parking_lot::Mutex;
 
-use crate::error::{Error, Result, UnitError};
-use crate::keys::decision::{Circumstances, Decision, decide};
+use crate::error::{Error, UnitError};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::keys::migration::Migration;
 use crate::opentofu::state_resolution::loader::Loaded;
 
 self_cell::self_cell!(
@@ -81,14 +79,5 @@ impl Session {
             .blocks
             .team_of(&TargetName::State)
             .is_some()
-    }
-
-    /// This configuration's own keys for a target that `tofu` requests a key for.
-    pub(crate) fn keys_for(&self, name: &TargetName) -> Result<Decision> {
-        let unit = Circumstances {
-            needs_key: true,
-            ..Circumstances::default()
-        };
-        Ok(decide(self.providers(), name, &unit, &Migration::None)?)
     }
 }

@@ -22,8 +22,6 @@ use std::sync::Arc;
 use hcl::{Block, Body, Expression};
 use keyhost_config::Config;
 use keyhost_config::module::guard_files;
-use keyhost_config::reference::Address;
-use keyhost_config::states::States;
 use keyhost_config::target::TargetName;
 use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
 use keyhost_policy::log::NoLog;
@@ -35,11 +33,8 @@ use crate::error::Result;
 use crate::keys::external_key_provider::names;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::migration::Migration;
-use crate::opentofu::agent::readers::may_refuse_reader_changes;
 use crate::opentofu::state_resolution::environment::Environment;
-use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::survey::Survey;
-use crate::paths::canonical;
 
 /// A guessed name that stands for [`names::COMMON_KEY`]. `exec` and `rekey` store a copy of the
 /// metadata under that key, whatever the method is called.
@@ -68,20 +63,16 @@ pub fn standalone(
 ) -> Result<String> {
     let mut survey = Survey::of_module(directory, &Environment::current());
     if form == Form::Module {
-        // The output replaces the module's `encryption` block, so that block's default for remote
-        // states does not count, whichever keys it uses.
-        survey.has_remote_default = false;
+        // The output replaces the module's `encryption` block, so that block's keys do not count.
+        survey.has_other_plan = false;
         survey.has_other_remote_default = false;
     }
-    // The settings also apply to modules that are added later.
-    survey.is_incomplete = true;
 
     let providers = KeyProviders::new(config, Cache::none(), Arc::new(NoLog));
     let mut generator = Generator {
         providers: &providers,
         keyhost,
         is_guarded: form == Form::Module && !guard_files(directory).is_empty(),
-        has_var_files: has_var_files(config, directory, form),
         blocks: Blocks::default(),
     };
     for target in targets(&providers, &survey, &Migration::None)? {
@@ -100,32 +91,12 @@ pub fn standalone(
     blocks::format(body)
 }
 
-/// Whether a `states` block declares `var_files` for a module that gets these settings. The
-/// declarations are read, because the module need not be initialized with one of them yet.
-fn has_var_files(config: &Config, directory: &Path, form: Form) -> bool {
-    let lookup = Lookup::new(Environment::current(), config.file(), true);
-    let declared = lookup.declared(&canonical(directory)).unwrap_or_default();
-    let mut declarations = declared.locations;
-
-    // `TF_ENCRYPTION` also applies to the configuration's other modules.
-    if form == Form::Environment
-        && let Some(Ok(states)) = config.file().map(States::read)
-    {
-        declarations.extend(states.modules);
-    }
-
-    declarations
-        .iter()
-        .any(|declaration| !declaration.var_files.is_empty())
-}
-
 /// Turns targets into key providers and methods that start `keyhost external`.
 struct Generator<'a, 'config> {
     providers: &'a KeyProviders<'config>,
     keyhost: &'a [String],
     /// Whether the settings go into a module that has a guard file.
     is_guarded: bool,
-    has_var_files: bool,
     blocks: Blocks,
 }
 
@@ -167,7 +138,7 @@ impl Generator<'_, '_> {
         let mut command = self.keyhost.to_vec();
         command.extend(["external".to_owned(), method.provider.to_string()]);
         // `tofu` does not tell a key provider which target the key is for, so `--for` does.
-        let purpose = purpose(self.providers, target, &method.provider, self.has_var_files);
+        let purpose = purpose(target);
         if let Some(purpose) = purpose {
             command.extend(["--for".to_owned(), purpose.to_owned()]);
         }
@@ -193,27 +164,13 @@ impl Generator<'_, '_> {
     }
 }
 
-/// The value of `keyhost external --for`. Without that option, a request counts as the state's. It
-/// matters in three cases:
-///
-/// - An `age` block with `refuse_reader_changes` refuses to change who can decrypt the state. That
-///   must not apply to a plan or a remote state.
-/// - A team key is stricter with plans than with states.
-/// - If `var_files` select the key, a saved plan is refused if its state has other readers. A
-///   remote state that `tofu` reads while it applies the plan may have any readers.
-fn purpose(
-    providers: &KeyProviders<'_>,
-    target: &TargetName,
-    address: &Address,
-    has_var_files: bool,
-) -> Option<&'static str> {
-    let guards_readers = may_refuse_reader_changes(providers, address);
+/// The value of `keyhost external --for`. Without that option, a request counts as the state's,
+/// whose readers a write must keep.
+fn purpose(target: &TargetName) -> Option<&'static str> {
     match target {
-        TargetName::Plan if guards_readers || providers.blocks.team_behind(address).is_some() => {
-            Some("plan")
-        }
-        TargetName::Remote(_) if guards_readers || has_var_files => Some("remote"),
-        _ => None,
+        TargetName::Plan => Some("plan"),
+        TargetName::Remote(_) => Some("remote"),
+        TargetName::State | TargetName::Storage => None,
     }
 }
 

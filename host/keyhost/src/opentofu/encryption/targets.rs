@@ -18,7 +18,7 @@ use keyhost_secrets::message::message;
 
 use super::{Access, Encryption};
 use crate::error::{Result, failure};
-use crate::keys::decision::{Circumstances, Key, decide};
+use crate::keys::decision::{Key, decide};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::Agent;
@@ -37,7 +37,7 @@ pub(super) struct Target {
     pub(super) name: TargetName,
     pub(super) enforced: bool,
     /// The primary method and its fallbacks. Never empty: without a configured method, [`decide`]
-    /// returns `unencrypted`, and only fallbacks can be dropped as unknown or as a relative's.
+    /// returns `unencrypted`, and only fallbacks can be dropped as unknown.
     pub(super) methods: Vec<TofuMethod>,
 }
 
@@ -59,15 +59,13 @@ pub(super) struct AesGcm {
 
 impl Target {
     fn new(providers: &KeyProviders<'_>, name: TargetName, migration: &Migration) -> Result<Self> {
-        let decision = decide(providers, &name, &Circumstances::default(), migration)?;
+        let decision = decide(providers, &name, migration)?;
 
         let mut methods = Vec::new();
         for key in &decision.readers {
             let method = match key {
                 Key::Own(named) => convert(named)?,
                 Key::Other(method) => Some(TofuMethod::Other(method.clone())),
-                // Only the agent tries the keys of other configurations, such as a parent's.
-                Key::Relative(..) => None,
             };
             if let Some(method) = method
                 && !methods.contains(&method)
@@ -109,8 +107,15 @@ pub(super) fn targets(
         .filter(|name| *name != TargetName::Storage)
         .collect();
     names.sort_by_key(|name| *name != TargetName::State);
-    if needs_remote_default(providers, survey) {
-        names.push(REMOTE_DEFAULT);
+
+    // A target that the configuration only implies yields to a module's own keys for it.
+    for (name, has_other_keys) in [
+        (TargetName::Plan, survey.has_other_plan),
+        (REMOTE_DEFAULT, survey.has_other_remote_default),
+    ] {
+        if !config.has_target(&name) && config.has_methods(&name) && !has_other_keys {
+            names.push(name);
+        }
     }
 
     let targets = names
@@ -129,8 +134,8 @@ pub(super) fn targets(
     Ok(targets)
 }
 
-/// Adds an unencrypted `state` target if the configuration encrypts only plans. It is for read-only
-/// access, where the writer starts each target with a method that refuses to encrypt. Without it,
+/// Adds an unencrypted `state` target if a module's own block encrypts only plans. It is for
+/// read-only access, where the writer starts each target with a method that refuses to encrypt. Without it,
 /// nothing could refuse a write, and backends such as `gcs` create a missing state even for a read.
 pub(super) fn ensure_state_target(targets: &mut Vec<Target>) {
     let is_state = |target: &Target| target.name == TargetName::State;
@@ -141,28 +146,6 @@ pub(super) fn ensure_state_target(targets: &mut Vec<Target>) {
             methods: vec![UNENCRYPTED],
         };
         targets.insert(0, state);
-    }
-}
-
-/// Whether to add a `default` for remote states that the configuration only implies. [`decide`]
-/// gives it the methods of `state` and, except with a team key, an `unencrypted` fallback.
-fn needs_remote_default(providers: &KeyProviders<'_>, survey: &Survey) -> bool {
-    let config = providers.config;
-    let is_team = providers.blocks.team_of(&TargetName::State).is_some();
-    if config.has_target(&REMOTE_DEFAULT) || !config.has_target(&TargetName::State) {
-        return false;
-    }
-
-    if is_team {
-        // The default is there to refuse unencrypted states, also in modules that the survey
-        // missed. It replaces any default of a module's own. That is harmless if the module's has
-        // the state's keys, like the generated one. But if any surveyed module's default has other
-        // keys, none is generated, for any module.
-        (survey.reads_remote_state || survey.is_incomplete) && !survey.has_other_remote_default
-    } else {
-        // `tofu` warns about the `unencrypted` method, so the default is added only where a module
-        // uses it. It would also replace any default of the module's own.
-        survey.reads_remote_state && !survey.has_remote_default
     }
 }
 
@@ -227,7 +210,7 @@ pub(super) fn other_sources(
 }
 
 /// Describes the unencrypted data that `tofu` accepts with these targets. The agent refuses a
-/// module whose own configuration forbids that data, or warns about it.
+/// module whose own configuration forbids that data.
 pub(super) fn allowed_plaintext(
     encryption: &Encryption,
     providers: &KeyProviders<'_>,
@@ -245,7 +228,6 @@ pub(super) fn allowed_plaintext(
     let state = find(TargetName::State);
     let plan = find(TargetName::Plan);
     let default = find(REMOTE_DEFAULT);
-    let is_leaving = matches!(encryption.migration, Migration::To(_));
 
     // The targets for `other_sources` have the methods of the default.
     let own_sources = targets.iter().filter_map(|target| match &target.name {
@@ -253,10 +235,6 @@ pub(super) fn allowed_plaintext(
         _ => None,
     });
     let sources = own_sources.chain(other_sources.iter().map(|name| (name, default)));
-
-    // A migration away from keyhost leaves plans unencrypted. But `tofu state` has no plan, so the
-    // agent must not refuse it because of an `enforced` plan target.
-    let ignores_plans = is_leaving && invocation.is_state_command();
 
     let remote_states = match default {
         Some(default) if default.accepts_plaintext() => RemoteDefault::Unencrypted,
@@ -267,8 +245,6 @@ pub(super) fn allowed_plaintext(
         _ => RemoteDefault::Encrypted,
     };
     let new_plans = match plan {
-        // The user has asked to stop using keyhost's keys.
-        _ if is_leaving => NewPlans::AsRequested,
         Some(target) if target.methods[0] == UNENCRYPTED => NewPlans::Unencrypted,
         Some(_) => NewPlans::AsRequested,
         // The module's own `plan` block may still encrypt, which the agent checks.
@@ -277,7 +253,7 @@ pub(super) fn allowed_plaintext(
 
     Ok(AllowedPlaintext {
         states: state.is_none_or(Target::accepts_plaintext),
-        plans: plan.is_none_or(Target::accepts_plaintext) && !ignores_plans,
+        plans: plan.is_none_or(Target::accepts_plaintext),
         remote_states,
         sources: sources
             .map(|(name, target)| (name.clone(), target.is_some_and(Target::accepts_plaintext)))

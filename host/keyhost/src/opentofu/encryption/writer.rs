@@ -27,9 +27,11 @@ use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::invocation::Invocation;
 use crate::opentofu::agent::protocol::{AllowedPlaintext, Call, Callback, DecryptionKeys, Role};
+use crate::opentofu::agent::relatives::config_of_key_file;
 use crate::opentofu::state_resolution::loader::Loaded;
 use crate::opentofu::state_resolution::resolver::Unit;
 use crate::opentofu::state_resolution::survey::Survey;
+use crate::paths::canonical;
 
 pub(super) struct Writer<'a> {
     encryption: &'a Encryption,
@@ -71,7 +73,7 @@ impl<'a> Writer<'a> {
             loaded: &unit.loaded,
             providers,
             survey,
-            known_keys: known_keys(agent, unit),
+            known_keys: known_keys(encryption, agent, unit)?,
             other_sources,
             plaintext,
             blocks: Blocks::default(),
@@ -90,12 +92,7 @@ impl<'a> Writer<'a> {
         self.add_probe_if_needed()?;
 
         for target in targets {
-            // `tofu state` has no plan, so an enforced `plan` target must not stop its migration.
-            let is_unused_plan =
-                target.name == TargetName::Plan && self.invocation.is_state_command();
-            if !is_unused_plan {
-                check_enforced(target)?;
-            }
+            check_enforced(target)?;
             if self.needs_target(&target.name) {
                 self.add_target(target)?;
             }
@@ -107,7 +104,7 @@ impl<'a> Writer<'a> {
         match name {
             TargetName::State => true,
             _ if self.encryption.scope == Scope::State => false,
-            // After a migration away from keyhost, plans are no longer keyhost's to encrypt.
+            // A migration away from keyhost saves no plan, and must not need a new key for one.
             TargetName::Plan => !self.leaves_keyhost(),
             _ => true,
         }
@@ -145,7 +142,6 @@ impl<'a> Writer<'a> {
 
     /// The command line with which `tofu` makes one call to the agent.
     fn command(&self, target: &TargetName, role: Role) -> Result<Expression> {
-        let migration = &self.encryption.migration;
         let access = self.encryption.access;
 
         let mut plaintext = self.plaintext.clone();
@@ -155,36 +151,27 @@ impl<'a> Writer<'a> {
             plaintext.sources.clear();
         }
 
-        // `tofu` truncates a local state before it encrypts, and a module's method may then fail.
-        // So the agent backs the state up first.
-        let needs_backup = matches!(migration, Migration::To(OtherMethod::Module(_)))
-            && *target == TargetName::State
-            && access == Access::ReadWrite
-            && self.invocation.may_write(target);
-
         let call = Call {
             lookup: self.agent.options.lookup,
             target: target.clone(),
             plaintext,
-            keys: self.decryption_keys(),
+            keys: decryption_keys(self.encryption),
             // A rekey is expected to change who can decrypt the state.
             is_rekey: access == Access::Rewrite && !self.leaves_keyhost(),
-            needs_backup,
             expected: self.encryption.expected.clone(),
             role,
         };
         call_command(self.encryption, self.agent, call)
     }
+}
 
-    /// The keys that the agent tries when it decrypts.
-    fn decryption_keys(&self) -> DecryptionKeys {
-        if self.encryption.is_drill {
-            DecryptionKeys::Recovery
-        } else if self.encryption.migration.method() == Some(&OtherMethod::Parent) {
-            DecryptionKeys::WithParents
-        } else {
-            DecryptionKeys::Usual
-        }
+/// The keys that the agent tries when it decrypts.
+fn decryption_keys(encryption: &Encryption) -> DecryptionKeys {
+    match encryption.migration.method() {
+        _ if encryption.is_drill => DecryptionKeys::Recovery,
+        Some(OtherMethod::Parent) => DecryptionKeys::WithParents,
+        Some(OtherMethod::KeyFile(file)) => DecryptionKeys::WithKeyFile(canonical(file)),
+        _ => DecryptionKeys::Usual,
     }
 }
 
@@ -200,24 +187,23 @@ fn check_enforced(target: &Target) -> Result<()> {
         return Ok(());
     }
 
-    let help = match target.name {
-        TargetName::Plan => "pass --migrate-to to `rekey` instead, which writes no plan",
-        _ => "remove `enforced` first",
-    };
     let name = &target.name;
     let message = message!("the {name} target is enforced, so it cannot be unencrypted");
-    Err(failure(message.help(help)))
+    Err(failure(message.help("remove `enforced` first")))
 }
 
 /// The metadata keys under which the agent looks for this unit's metadata: one for each method, and
 /// [`COMMON_KEY`], which is the same for every configuration. The methods of other configurations
 /// count too, because a parent's may have written the data.
-fn known_keys(agent: &Agent, unit: &Unit) -> BTreeSet<String> {
+fn known_keys(encryption: &Encryption, agent: &Agent, unit: &Unit) -> Result<BTreeSet<String>> {
     // `main` is always included, because `keyhost init` gives its method that name.
     let mut keys = BTreeSet::from([COMMON_KEY.to_owned(), names::metadata_key("main")]);
-    let others = agent.resolver.predecessors(&agent.resolver.lookup, unit);
+    let mut others = agent.resolver.predecessors(&agent.resolver.lookup, unit);
+    if let DecryptionKeys::WithKeyFile(file) = decryption_keys(encryption) {
+        others.push(config_of_key_file(agent, unit, &file)?);
+    }
     for loaded in others.iter().chain([&unit.loaded]) {
         keys.extend(loaded.config.methods().map(names::metadata_key));
     }
-    keys
+    Ok(keys)
 }

@@ -6,9 +6,8 @@ use keyhost_config::reference::Address;
 use keyhost_config::target::{NamedMethod, TargetName};
 use keyhost_policy::kind::PluginKind;
 
-use crate::keys::migration::{Migration, OtherMethod};
 use crate::keys::team::TeamBlock;
-use crate::opentofu::agent::relatives::relatives_among;
+use crate::opentofu::agent::relatives::lent_methods;
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::state_resolution::resolver::Unit;
 use crate::paths::{canonical, directory_of};
@@ -18,9 +17,6 @@ use crate::paths::{canonical, directory_of};
 pub(crate) enum KeyFileUse {
     /// The module's own configuration has the key file, or might have it.
     Own,
-    /// A parent directory's configuration has it, and decrypts the module's states without
-    /// `--migrate-from parent`.
-    Inherited,
     /// Only the configuration of a parent directory has the key file, and the module uses that key
     /// only with `--migrate-from parent`.
     OnlyWithMigration,
@@ -84,15 +80,12 @@ impl<'a> SelectedFile<'a> {
             identity != own.identity() && source.starts_with(directory_of(identity))
         });
 
-        let is_used_with = |migration: Migration| {
-            relatives_among(agent, &parents, unit, &TargetName::State, &migration, false)
-                .admitted
-                .iter()
-                .any(|(session, methods)| is_used(session, methods))
-        };
-        if is_used_with(Migration::None) {
-            KeyFileUse::Inherited
-        } else if is_used_with(Migration::From(OtherMethod::Parent)) {
+        let is_used_by_parent = parents.iter().any(|parent| {
+            let session = agent.session(parent);
+            let methods = lent_methods(&session, &TargetName::State);
+            !methods.is_empty() && is_used(&session, &methods)
+        });
+        if is_used_by_parent {
             KeyFileUse::OnlyWithMigration
         } else if !self.is_declared_by(&own, values) {
             KeyFileUse::None

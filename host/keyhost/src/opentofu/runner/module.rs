@@ -82,6 +82,12 @@ pub(crate) struct Coverage {
     pub(crate) has_other_workspaces: bool,
 }
 
+impl Coverage {
+    pub(crate) fn is_single_state(self) -> bool {
+        !self.has_other_locations && !self.has_other_workspaces
+    }
+}
+
 impl<'a> Module<'a> {
     pub(crate) fn at(runner: Runner<'a>, location: Location, launch: Launch) -> Result<Self> {
         Self::with_init_keys(runner, location, launch, InitKeys::None)

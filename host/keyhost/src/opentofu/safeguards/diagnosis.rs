@@ -282,7 +282,9 @@ fn explain_decryption(agent: &Agent, directory: &Path, workspace: &str, error: &
     let passed_over = agent
         .module_in(directory, workspace)
         .ok()
-        .and_then(|session| PassedOver::find(session.providers(), &canonical(directory)).warning);
+        .and_then(|session| {
+            PassedOver::find(session.providers(), &canonical(directory)).map(|found| found.message)
+        });
     match passed_over {
         Some(cause) => error.explain().without_help().cause(&cause).to_string(),
         None => error.to_string(),

@@ -263,12 +263,9 @@ fn check_call(
     } = resolved;
     let command = &caller.command;
 
-    // `tofu` must not write with a key that a leftover `TF_ENCRYPTION` has put in place of a team
-    // key or a `strict` configuration's.
-    let precedes_writes = matches!(
-        call.role,
-        Role::Write { .. } | Role::Export(_) | Role::Probe
-    );
+    // `tofu` must not write with a key that a leftover `TF_ENCRYPTION` has put in place of the
+    // configured one.
+    let precedes_writes = matches!(call.role, Role::Write { .. } | Role::Export | Role::Probe);
     let may_write = |reading: &CommandLine| writes(unit, reading) || reading.creates_workspace();
     if precedes_writes && command.readings().iter().any(may_write) {
         overridden::check(agent.session(&unit.loaded).providers())?;

@@ -6,22 +6,18 @@
 //!
 //! 1. [`check_waiting`]: the state was rekeyed while `tofu` waited for its lock.
 //! 2. [`check_plaintext`]: `TF_ENCRYPTION` allows unencrypted data that this module does not.
-//! 3. [`check_dependency`]: an outsider could forge the outputs of a Terragrunt dependency.
+//! 3. [`check_dependency`]: a Terragrunt dependency could have any of several configurations.
 //! 4. [`check_backend`]: the backend gets the state unencrypted.
 //! 5. [`check_own_block`]: the module's own `encryption` block could no longer read the state.
 //!
 //! A [`Unit`] is one state, with its module and its `keyhost.hcl`. A *target* is a kind of data
-//! that is encrypted: the state, the plan or a remote state. A *team key* also authenticates,
-//! because only a member can write a state that it decrypts. Accepting unencrypted data would undo
-//! that, so a team key turns several of the warnings below into errors.
-
-use std::sync::Arc;
+//! that is encrypted: the state, the plan or a remote state.
 
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::{Explain, message};
+use keyhost_secrets::message::message;
 
 use super::key_check::proof::Proof;
 use super::writes::{backend_after_command, writes};
@@ -32,7 +28,6 @@ use crate::opentofu::agent::protocol::{AllowedPlaintext, Call, NewPlans, RemoteD
 use crate::opentofu::agent::readers::access_changes;
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::state_resolution::caller::Caller;
-use crate::opentofu::state_resolution::loader::Loaded;
 use crate::opentofu::state_resolution::lookup::Origin;
 use crate::opentofu::state_resolution::resolver::{Unit, module_suffix};
 use crate::opentofu::state_resolution::survey::Survey;
@@ -93,7 +88,7 @@ pub(super) fn check_waiting(
     Err(UnitError::DifferentInputs(message).into())
 }
 
-/// Refuses a unit, or warns, if `TF_ENCRYPTION` allows unencrypted data that the unit's own
+/// Refuses a unit if `TF_ENCRYPTION` allows unencrypted data that the unit's own
 /// configuration does not.
 ///
 /// Under a wrapper such as Terragrunt, all units share one `TF_ENCRYPTION`, which was generated
@@ -117,11 +112,22 @@ fn check_own_data(
     caller: &Caller,
     allowed: &AllowedPlaintext,
 ) -> Result<()> {
-    for (name, accepts_unencrypted) in [
-        (TargetName::State, allowed.states),
-        (TargetName::Plan, allowed.plans),
+    let plans = match allowed.new_plans {
+        // Another module has its own key for plans, so `TF_ENCRYPTION` sets none.
+        NewPlans::Absent => may_use_plan(caller) && !encrypts_own_plans(unit),
+        NewPlans::AsRequested | NewPlans::Unencrypted => allowed.plans,
+    };
+    let writes_plaintext_plan = allowed.new_plans != NewPlans::AsRequested && may_use_plan(caller);
+
+    for (name, is_accepted, is_written) in [
+        (
+            TargetName::State,
+            allowed.states,
+            allowed.writes_plaintext_states,
+        ),
+        (TargetName::Plan, plans, writes_plaintext_plan),
     ] {
-        if !accepts_unencrypted {
+        if !is_accepted {
             continue;
         }
 
@@ -132,20 +138,10 @@ fn check_own_data(
             return Err(error("enforces encryption of").into());
         }
 
-        let is_written = || match name {
-            TargetName::State => allowed.writes_plaintext_states,
-            _ => saves_unencrypted_plan(unit, caller, allowed),
-        };
-        if !decision.writer().is_plaintext() && is_written() {
+        let may_read = decision.accepts_plaintext() || allowed.is_migration;
+        let may_write = decision.writer().is_plaintext();
+        if !may_read || (is_written && !may_write) {
             return Err(error("encrypts").into());
-        }
-
-        // `tofu` would only read unencrypted data, which `--migrate-from unencrypted` asks for.
-        if !decision.accepts_plaintext() && !allowed.is_migration {
-            if session.has_team() {
-                return Err(error("has a team key for").into());
-            }
-            agent.warn(&error("encrypts").explain());
         }
     }
     Ok(())
@@ -153,24 +149,10 @@ fn check_own_data(
 
 fn check_remote_states(agent: &Agent, session: &Session, unit: &Unit, call: &Call) -> Result<()> {
     for name in unencrypted_sources(agent, unit, call) {
-        // `name` accepts unencrypted states. If the root configuration has a block for it, that is
-        // an exception for one of the root's own data sources, which must not reach this unit's.
-        let is_root_exception = name != REMOTE_DEFAULT
-            && agent
-                .root()
-                .config()
-                .targets()
-                .any(|target| target == TargetName::Remote(name.clone()));
-
         let decision = session.providers().decide(&TargetName::Remote(name))?;
         if !decision.accepts_plaintext() {
-            let error =
-                unencrypted_error(agent, unit, "requires encrypted remote states".to_owned());
-            let has_team_key = || session.has_team() || decision.team.is_some();
-            if is_root_exception || has_team_key() {
-                return Err(error.into());
-            }
-            agent.warn(&error.explain());
+            let rule = "requires encrypted remote states".to_owned();
+            return Err(unencrypted_error(agent, unit, rule).into());
         }
     }
     Ok(())
@@ -227,53 +209,47 @@ fn unencrypted_sources(agent: &Agent, unit: &Unit, call: &Call) -> Vec<String> {
 }
 
 /// A `tofu` whose arguments are unknown is assumed to save a plan.
-fn saves_unencrypted_plan(unit: &Unit, caller: &Caller, allowed: &AllowedPlaintext) -> bool {
-    let is_encrypted_by_module = || {
-        Outline::read(&unit.site.working, &Inputs::default())
-            .plan
-            .first()
-            .is_some_and(|method| !method.starts_with("method.unencrypted."))
-    };
-
-    let may_save_plan = caller.command.has("out") || caller.command.words().is_empty();
-    may_save_plan
-        && match allowed.new_plans {
-            // `TF_ENCRYPTION` encrypts the plan, or the user is migrating away from keyhost.
-            NewPlans::AsRequested => false,
-            NewPlans::Unencrypted => true,
-            NewPlans::Absent => !is_encrypted_by_module(),
-        }
+fn may_use_plan(caller: &Caller) -> bool {
+    caller.command.has("out")
+        || matches!(caller.command.words()[..], [] | ["apply" | "show", _, ..])
 }
 
-/// Refuses an unidentified Terragrunt dependency that got a configuration without a team key, if
-/// another loaded one has such a key. The dependency might use that one, so its state must not be
-/// read with a key that an outsider could forge.
+fn encrypts_own_plans(unit: &Unit) -> bool {
+    Outline::read(&unit.site.working, &Inputs::default())
+        .plan
+        .first()
+        .is_some_and(|method| !method.starts_with("method.unencrypted."))
+}
+
+/// Refuses a Terragrunt dependency that keyhost cannot identify, unless the repository has only one
+/// configuration that encrypts. Otherwise anyone with another one's key could forge its outputs.
 pub(super) fn check_dependency(agent: &Agent, unit: &Unit) -> Result<()> {
-    let has_team = |loaded: &Arc<Loaded>| agent.session(loaded).has_team();
-    if unit.site.origin == Origin::Dependency
-        && !has_team(&unit.loaded)
-        && agent.resolver.visible_configs().iter().any(has_team)
-    {
+    if unit.site.origin != Origin::Dependency {
+        return Ok(());
+    }
+
+    let resolver = &agent.resolver;
+    let all = [resolver.visible_configs(), resolver.hidden_configs()].concat();
+    let has_other = all
+        .iter()
+        .any(|other| other.has_targets() && other.variant.identity != unit.loaded.variant.identity);
+    let may_have_missed = resolver.lookup.searches_for_configs && resolver.lookup.tree().is_cut_off;
+    if has_other || may_have_missed {
         return Err(UnitError::UnknownDependency.into());
     }
     Ok(())
 }
 
-/// Warns if the backend gets plaintext beside the encrypted state, as `cloud` and `remote` do, or
-/// refuses if encryption is `enforced`.
-pub(super) fn check_backend(agent: &Agent, unit: &Unit) -> Result<()> {
+/// Refuses to store data in a backend that gets plaintext beside the encrypted state, as `cloud`
+/// and `remote` do. Reading works, so that the state can be moved elsewhere.
+pub(super) fn check_backend(unit: &Unit, caller: &Caller) -> Result<()> {
     let backend = backend_after_command(unit);
-    if !backend.receives_plaintext() || !unit.loaded.config.has_target(&TargetName::State) {
-        return Ok(());
+    // A saved plan is a local file.
+    let stores_state = writes(unit, &caller.command) && caller.command.words() != ["plan"];
+    if backend.receives_plaintext() && stores_state {
+        let kind = backend.kind.clone();
+        return Err(UnitError::PlaintextBackend { kind }.into());
     }
-
-    let error = UnitError::PlaintextBackend {
-        kind: backend.kind.clone(),
-    };
-    if unit.loaded.config.target(&TargetName::State)?.enforced {
-        return Err(error.into());
-    }
-    agent.warn(&error.explain());
     Ok(())
 }
 

@@ -10,8 +10,7 @@
 //! [`decrypt`] tries these in order, each with every candidate:
 //!
 //! 1. The methods of the module's own configuration.
-//! 2. Those of its *relatives*: other configurations whose keys may read its data, such as that of
-//!    a parent directory, or its own as evaluated for another workspace.
+//! 2. Those of the [relatives] that `--migrate-from` admits, such as a parent directory's.
 //! 3. The module's current files, if the state was replaced while `tofu` ran.
 //!
 //! If all fail, [`undecryptable`] explains why.
@@ -19,6 +18,7 @@
 mod undecryptable;
 
 use std::path::Path;
+use std::sync::Arc;
 
 use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
@@ -34,19 +34,13 @@ use crate::keys::decision::Decision;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::output::DecryptionKey;
 use crate::keys::method;
-use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::journal::EventKind;
 use crate::opentofu::agent::protocol::{AllowedPlaintext, Call, DecryptionKeys, Role};
-use crate::opentofu::agent::relatives::{Relatives, relatives_among};
+use crate::opentofu::agent::relatives::{self, has_parent_key, lent_methods};
 use crate::opentofu::agent::{Agent, Session};
-use crate::opentofu::state_resolution::lookup::Origin;
 use crate::opentofu::state_resolution::resolver::{Unit, module_suffix, state_metadata};
 use crate::paths::shown;
 use undecryptable::{Cause, Undecryptable};
-
-/// The advice for an encrypted state whose configuration encrypts only plans.
-pub(crate) const RESTORE_STATE_BLOCK: &str =
-    "restore the configuration's `state` block, with the method that encrypted the state";
 
 /// Decrypts a module's local state with the keys that the agent would try for `tofu`.
 pub(crate) fn decrypt_local(
@@ -62,7 +56,6 @@ pub(crate) fn decrypt_local(
         plaintext: AllowedPlaintext::default(),
         keys: DecryptionKeys::Usual,
         is_rekey: false,
-        needs_backup: false,
         expected: None,
     };
 
@@ -97,7 +90,7 @@ pub(super) fn decrypt(
         .record(caller, |activity| activity.candidates(&call.target));
 
     // The other configurations are loaded only if the module's own keys fail.
-    let own = session.keys_for(&call.target);
+    let own = session.providers().decide(&call.target);
     let methods: Vec<_> = own.iter().flat_map(Decision::own).collect();
     let mut causes = match try_methods(agent, session, &methods, call, &candidates, data) {
         Ok((position, plaintext)) => {
@@ -109,27 +102,24 @@ pub(super) fn decrypt(
     };
     if let Err(error) = own {
         let prefix = String::new();
+        let error = error.into();
         causes.push(Cause { prefix, error });
     }
 
-    let relatives = relatives(agent, resolved);
-    for (other, methods) in &relatives.admitted {
+    for (other, methods) in &relatives(agent, resolved)? {
         let methods = Vec::from_iter(methods);
         match try_methods(agent, other, &methods, call, &candidates, data) {
             Ok((position, plaintext)) => {
-                warn_about_relative(agent, resolved, session, other);
                 report_success(agent, resolved, other, methods[position], false);
                 return Ok(plaintext);
             }
-            // The user asked for these keys with `--migrate-from parent`, so show their errors.
-            Err(more) if call.keys == DecryptionKeys::WithParents => {
-                let parent = shown_text::path(other.path());
+            Err(more) => {
+                let relative = shown_text::path(other.path());
                 for mut cause in more {
-                    cause.prefix = format!("{parent}: {}", cause.prefix);
+                    cause.prefix = format!("{relative}: {}", cause.prefix);
                     causes.push(cause);
                 }
             }
-            Err(_) => {}
         }
     }
 
@@ -142,7 +132,8 @@ pub(super) fn decrypt(
         session,
         candidates: &candidates,
         causes,
-        excludes_parent: relatives.excludes_parent,
+        could_try_parent: call.keys == DecryptionKeys::Usual
+            && has_parent_key(agent, resolved.lookup, unit),
     };
     Err(attempt.report(agent))
 }
@@ -181,7 +172,7 @@ fn decrypt_replaced_state(
         .resolve_site(lookup, unit.site.clone(), &unit.workspace);
     let plaintext = current.ok().and_then(|current| {
         let session = agent.session(&current.loaded);
-        let decision = session.keys_for(&call.target).ok()?;
+        let decision = session.providers().decide(&call.target).ok()?;
         let methods = Vec::from_iter(decision.own());
         let (_, plaintext) = try_methods(agent, &session, &methods, call, candidates, data).ok()?;
         Some(plaintext)
@@ -231,43 +222,6 @@ fn report_success(
     agent.journal.emit(caller, &call.target, event);
 }
 
-/// Warns if a module's state has the key of `other`, instead of that of its own `session`.
-fn warn_about_relative(
-    agent: &Agent,
-    resolved: &ResolvedCall<'_>,
-    session: &Session,
-    other: &Session,
-) {
-    let ResolvedCall { call, unit, .. } = resolved;
-    // `rekey --migrate-from parent` reports the change itself. `expected` is set for each `tofu`
-    // that keyhost runs, whereas `is_rekey` would miss the reads that precede the rewrite.
-    let is_run_by_keyhost = call.expected.is_some();
-    let is_moving = call.keys == DecryptionKeys::WithParents && is_run_by_keyhost;
-    // A Terragrunt dependency's configuration is unknown, so `other` may be its own.
-    let is_unidentified = unit.site.origin == Origin::Dependency;
-    if call.target != TargetName::State || is_unidentified || is_moving {
-        return;
-    }
-
-    let subject = subject(unit, &call.target);
-    let config = shown_text::path(session.path());
-    // `other` is another file, or the module's own: with other inputs, or as loaded earlier.
-    let owner = if other.identity() != session.identity() {
-        shown_text::path(other.path())
-    } else if other.config().depends_on_workspace() {
-        "another workspace".to_owned()
-    } else if other.loaded().variant.variables != unit.loaded.variant.variables {
-        "other values than those in its `var_files`".to_owned()
-    } else {
-        "an earlier secret".to_owned()
-    };
-
-    agent.warn(&message!(
-        "{subject} was encrypted with the key of {owner}",
-        help = "the next write re-encrypts it with its own key from {config}"
-    ));
-}
-
 /// Returns the first key that another configuration recovers from the `stored` metadata.
 ///
 /// `provide` uses this if no server handles the calls. Each then has its own process, and the last
@@ -278,7 +232,7 @@ pub(super) fn other_key(
     resolved: &ResolvedCall<'_>,
     stored: &StoredMetadata,
 ) -> Option<DecryptionKey> {
-    let admitted = relatives(agent, resolved).admitted;
+    let admitted = relatives(agent, resolved).ok()?;
     admitted.iter().find_map(|(other, methods)| {
         methods
             .iter()
@@ -337,25 +291,24 @@ fn try_methods(
     Err(causes)
 }
 
-/// Anyone with a relative's key could forge the data, so a module with a team key or `enforced`
-/// normally admits none without `--migrate-from parent`. `keys::decision` has the exact rule.
-fn relatives(agent: &Agent, resolved: &ResolvedCall<'_>) -> Relatives {
+/// The other configurations that may read the data, each with its methods.
+fn relatives(
+    agent: &Agent,
+    resolved: &ResolvedCall<'_>,
+) -> Result<Vec<(Arc<Session>, Vec<NamedMethod>)>> {
     let ResolvedCall { call, unit, .. } = resolved;
-    let migration = match call.keys {
-        DecryptionKeys::WithParents => Migration::From(OtherMethod::Parent),
-        DecryptionKeys::Usual | DecryptionKeys::Recovery => Migration::None,
-    };
+    // Only decryption with this location's own key proves that a saved plan belongs to it.
+    if unit.may_use_other_location(resolved.caller) {
+        return Ok(Vec::new());
+    }
 
-    let others = agent.resolver.predecessors(resolved.lookup, unit);
-    let may_be_elsewhere = unit.may_use_other_location(resolved.caller);
-    relatives_among(
-        agent,
-        &others,
-        unit,
-        &call.target,
-        &migration,
-        may_be_elsewhere,
-    )
+    let mut found = Vec::new();
+    for loaded in relatives::admitted(agent, resolved.lookup, unit, &call.keys)? {
+        let session = agent.session(&loaded);
+        let methods = lent_methods(&session, &call.target);
+        found.push((session, methods));
+    }
+    Ok(found)
 }
 
 fn subject(unit: &Unit, target: &TargetName) -> String {

@@ -27,7 +27,6 @@ use keyhost_secrets::threads::side_by_side;
 use super::call::ResolvedCall;
 use super::checks::{check_backend, check_own_block};
 use super::decrypt::other_key;
-use super::key_check::copied_states::check_copied_state;
 use super::plan_location;
 use crate::error::unit::USE_SHIM;
 use crate::error::{Error, Result, failure, plain_failure};
@@ -37,9 +36,7 @@ use crate::keys::key_provider::selection::writer;
 use crate::keys::team::require_own_access;
 use crate::opentofu::agent::journal::EventKind;
 use crate::opentofu::agent::protocol::{Call, Decryption, DecryptionKeys, HexKey, Response, Role};
-use crate::opentofu::agent::readers::{
-    check_rekey, check_saved_plan, refuse_reader_changes, warn_about_readers,
-};
+use crate::opentofu::agent::readers::{check_readers, check_rekey, check_saved_plan};
 use crate::opentofu::agent::team_key::check_key_file_unchanged;
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::state_resolution::caller::Caller;
@@ -74,12 +71,6 @@ pub(super) fn provide(
     record_metadata(agent, caller, call, stored.as_ref());
     if let Some(stored) = &stored {
         request.check_readers(stored)?;
-        // This is set for the state during a migration to a method of the module. `tofu` truncates
-        // a local state before it encrypts with that method, which keyhost has not tried. `tofu`
-        // itself makes no backup if the contents are unchanged.
-        if call.needs_backup && !stored.is_empty() {
-            unit.site.backend.back_up_local_state(&unit.workspace)?;
-        }
     }
 
     request.respond()
@@ -100,10 +91,14 @@ impl KeyRequest<'_> {
     /// The checks of [`Role::Write`] that need no key.
     fn check_write(&self, aad: &[u8], written_keys: &[String]) -> Result<()> {
         let Self { agent, session, .. } = *self;
-        let ResolvedCall { call, unit, .. } = self.resolved;
+        let ResolvedCall {
+            call, caller, unit, ..
+        } = self.resolved;
 
         let address = encrypting_provider(session, &call.target, Some(aad))?;
-        check_backend(agent, unit)?;
+        if call.target == TargetName::State {
+            check_backend(unit, caller)?;
+        }
         agent.check_given_secrets(session, &address)?;
 
         // The module's own `encryption` block must still find its metadata after the write.
@@ -137,14 +132,11 @@ impl KeyRequest<'_> {
         }
 
         let new = || Ok(agent.encryption_key(session, &address)?.metadata);
-        check_copied_state(agent, unit, caller, stored, new)?;
-        // A rekey is how the user changes the readers on purpose, so `refuse_reader_changes` does
-        // not apply to it.
-        if !call.is_rekey {
-            let site = Some(&unit.site);
-            return refuse_reader_changes(providers, &address, site, caller, stored, new);
+        // If keyhost started `tofu` and it writes, that is `rekey`, possibly with `--migrate-to`.
+        if !call.is_rekey && call.expected.is_none() {
+            return check_readers(providers, Some(&unit.site), caller, stored, new);
         }
-        if session.has_team() {
+        if call.is_rekey && session.has_team() {
             check_rekey(stored, &new()?)?;
         }
         Ok(())
@@ -174,7 +166,7 @@ impl KeyRequest<'_> {
             }
             // `TF_ENCRYPTION` names the providers of the configuration that it was generated from.
             // A module with another configuration is left to the last fallback.
-            Role::Read { config, provider } if config == session.identity() => {
+            Role::Read { config, provider } if *config == session.identity().to_string_lossy() => {
                 self.read(provider, &unused)
             }
             // Return a dummy decryption key, because `tofu` skips an external method that has none.
@@ -210,13 +202,6 @@ impl KeyRequest<'_> {
         let mut new = new?;
 
         self.check_new_key(&address, &new.metadata)?;
-        // `Decryption::Never` marks a rewrite, which is meant to change the readers.
-        if let Some(stored) = self.stored
-            && call.target == TargetName::State
-            && !matches!(decryption, Decryption::Never)
-        {
-            warn_about_readers(agent, unit, stored, &new.metadata);
-        }
 
         // A saved plan records the `var_files` that selected the key, for comparison at the apply.
         if call.target == TargetName::Plan && caller.command.has("out") {
@@ -237,11 +222,11 @@ impl KeyRequest<'_> {
         let session = self.session;
         let target = &call.target;
 
-        // The state may move to this key from that of a fallback, a migration's method or a parent.
+        // The state may move to this key from that of a fallback, a migration's method or a relative.
         // If only another configuration has unlocked this team key, the module could not read it.
-        let has_fallback = session.keys_for(target)?.readers.len() > 1;
-        let tries_parents = call.keys == DecryptionKeys::WithParents;
-        let may_change_key = has_fallback || call.plaintext.is_migration || tries_parents;
+        let has_fallback = session.providers().decide(target)?.readers.len() > 1;
+        let tries_relatives = call.keys != DecryptionKeys::Usual;
+        let may_change_key = has_fallback || call.plaintext.is_migration || tries_relatives;
         if *target == TargetName::State && may_change_key {
             require_own_access(session.providers(), address)?;
         }
@@ -267,7 +252,8 @@ impl KeyRequest<'_> {
         // The configuration may have lost this fallback since `TF_ENCRYPTION` was generated.
         // Without a decryption key, `tofu` goes on to the next one.
         let is_reader = session
-            .keys_for(&self.resolved.call.target)?
+            .providers()
+            .decide(&self.resolved.call.target)?
             .own_providers()
             .any(|own| *own == address);
         if !is_reader {
@@ -357,7 +343,7 @@ fn encrypting_provider(
     target: &TargetName,
     expected_aad: Option<&[u8]>,
 ) -> Result<Address> {
-    let decision = session.keys_for(target)?;
+    let decision = session.providers().decide(target)?;
     let Key::Own(named) = decision.writer() else {
         return Err(failure(format!("the {target} has no method")));
     };

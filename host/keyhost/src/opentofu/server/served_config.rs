@@ -108,7 +108,7 @@ fn selects_other_keys(agent: &Agent, loaded: &Arc<Loaded>, caller: &Caller) -> b
     let Some(environment) = &caller.environment else {
         return false;
     };
-    // The inputs of `tofu` are compared by `key_check`, which warns or refuses instead.
+    // The inputs of `tofu` are compared by `key_check`, which refuses instead.
     if caller.is_tofu {
         return false;
     }

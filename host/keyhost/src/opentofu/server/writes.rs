@@ -33,13 +33,7 @@ pub(super) fn written_backend(unit: &Unit, caller: &Caller) -> Option<Backend> {
     let command = &caller.command;
 
     let may_import_state = match command.words()[..] {
-        ["init", ..] => {
-            let saved = Backend::saved(&site.working, &caller.data_directory());
-            // The module has never been initialized, and keyhost cannot tell which backend it will
-            // get. So a write cannot be ruled out.
-            let is_backend_unknown = site.next_backend.is_none() && saved.is_none();
-            copies_local_state(unit, command) || is_backend_unknown
-        }
+        ["init", ..] => copies_local_state(unit, command) || is_backend_unknown(unit, caller),
         // `workspace new -state=FILE` fills the new workspace from that file.
         ["workspace", ..] => command.has("state"),
         _ => false,
@@ -50,7 +44,9 @@ pub(super) fn written_backend(unit: &Unit, caller: &Caller) -> Option<Backend> {
 
     // Unlike `creates_missing_state`, this does not exempt the commands that open no state.
     let opened = backend_after_command(unit);
-    creates_on_opening(opened, &unit.workspace).then(|| opened.clone())
+    opened
+        .creates_on_opening(&unit.workspace)
+        .then(|| opened.clone())
 }
 
 /// The backend that a running `tofu init` configures, or else the module's current one.
@@ -59,24 +55,24 @@ pub(super) fn backend_after_command(unit: &Unit) -> &Backend {
     site.next_backend.as_ref().unwrap_or(&site.backend)
 }
 
-/// Whether the command writes an empty state to `backend`, if the unit has none there. For the
-/// `workspace` commands, see [`CommandLine::creates_workspace`].
-pub(super) fn creates_missing_state(unit: &Unit, command: &CommandLine, backend: &Backend) -> bool {
+/// Whether the command writes an empty state to `backend`, if the unit has none there.
+pub(super) fn creates_missing_state(unit: &Unit, caller: &Caller, backend: &Backend) -> bool {
+    let command = &caller.command;
     let opens_state = match command.words()[..] {
-        ["init", ..] => command.flag("backend") != Some(false),
-        ["test" | "workspace", ..] | ["providers", "lock" | "mirror", ..] => false,
+        ["init", ..] if command.flag("backend") == Some(false) => false,
+        ["init", ..] if is_backend_unknown(unit, caller) => return true,
+        ["workspace", ..] => command.creates_workspace(),
+        ["test", ..] | ["providers", "lock" | "mirror", ..] => false,
         _ => true,
     };
-    opens_state && creates_on_opening(backend, &unit.workspace)
+    opens_state && backend.creates_on_opening(&unit.workspace)
 }
 
-fn creates_on_opening(backend: &Backend, workspace: &str) -> bool {
-    match backend.kind.as_str() {
-        "http" | "local" => false,
-        // These take the default workspace to exist, with or without a state.
-        "consul" | "cos" | "oss" | "pg" | "s3" => workspace != keyhost_config::workspace::DEFAULT,
-        _ => true,
-    }
+/// Whether the module has never been initialized, and keyhost cannot tell which backend `init` will
+/// give it. A write cannot be ruled out then.
+fn is_backend_unknown(unit: &Unit, caller: &Caller) -> bool {
+    let site = &unit.site;
+    site.next_backend.is_none() && Backend::saved(&site.working, &caller.data_directory()).is_none()
 }
 
 /// Whether the command is a `tofu init` that offers to copy a local state to a new backend. It
@@ -110,7 +106,7 @@ fn state_file_backend(unit: &Unit, command: &CommandLine) -> Option<Backend> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Backend, creates_on_opening};
+    use super::Backend;
 
     /// The expected values follow each backend's `StateMgr` and `Workspaces` in OpenTofu's source.
     #[test]
@@ -122,7 +118,7 @@ mod tests {
         ] {
             for kind in kinds.split(' ') {
                 let backend = Backend::new(kind, Default::default(), "/".as_ref());
-                let creates = ["default", "prod"].map(|name| creates_on_opening(&backend, name));
+                let creates = ["default", "prod"].map(|name| backend.creates_on_opening(name));
                 assert_eq!(creates, expected, "{kind}");
             }
         }

@@ -60,6 +60,19 @@ pub(super) fn ancestors() -> impl Iterator<Item = (u32, Option<(String, Vec<Stri
     })
 }
 
+/// Whether an ancestor's program has a name that starts with `name`, or the parent cannot be read.
+pub(crate) fn may_run_under(name: &str) -> bool {
+    ancestors()
+        .enumerate()
+        .any(|(distance, (_, line))| match line {
+            Some((program, _)) => program
+                .rsplit('/')
+                .next()
+                .is_some_and(|file| file.starts_with(name)),
+            None => distance == 0,
+        })
+}
+
 fn command_line(process: u32) -> Option<(String, Vec<String>)> {
     let words = process_table::arguments(process)?;
     let (program, arguments) = words.split_first()?;

@@ -223,6 +223,16 @@ impl Backend {
             .collect()
     }
 
+    /// Whether `tofu` writes an empty state when it opens a workspace that has none.
+    pub(crate) fn creates_on_opening(&self, workspace: &str) -> bool {
+        match self.kind.as_str() {
+            "http" | "local" => false,
+            // These take the default workspace to exist, with or without a state.
+            "consul" | "cos" | "oss" | "pg" | "s3" => workspace != workspace::DEFAULT,
+            _ => true,
+        }
+    }
+
     /// Whether `tofu` uploads plaintext in addition to the encrypted state: the whole state to
     /// `cloud`, and all outputs to `remote`.
     pub(crate) fn receives_plaintext(&self) -> bool {

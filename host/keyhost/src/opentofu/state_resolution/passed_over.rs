@@ -6,8 +6,8 @@
 //! - A leftover `KEYHOST_CONFIG` names the root's file, so `prod/keyhost.hcl` is *passed over*.
 //! - `prod/keyhost.team`, a team's key file, is there, but the `keyhost.hcl` beside it is missing.
 //!
-//! Both can be intended, so the result is a warning, which the setting `strict` can make a refusal.
-//! This module also has the advice that helps users to avoid such a mix-up of keys.
+//! Both can be intended, as with a CI job's own configuration. So the key check allows such a write
+//! if the state has the key already, or if both files select the same one.
 
 use std::path::{Path, PathBuf};
 
@@ -21,30 +21,26 @@ use keyhost_secrets::message::{Message, message};
 use super::lookup::Lookup;
 use super::resolver::original_in_worktree;
 use super::stack_copy::refuse_stack_copy;
-use super::tree::Tree;
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::class::Class;
 use crate::keys::key_provider::selection::{
-    before_rekey, command_variable, plain_variables, writer,
+    before_rekey, command_variable, is_named_in_service, selects_key, writer,
 };
 use crate::keys::team::{self, Team};
 use crate::paths::{canonical, module_name, repository, shown};
 
-/// What lies between a module and the configuration that encrypts its state.
+/// A passed-over configuration, or else the nearest unused key file.
 pub(crate) struct PassedOver {
-    /// The warning about a passed-over configuration, or else about the nearest unused key file.
-    pub(crate) warning: Option<Message>,
-    /// Whether the configuration in use, or one that it passes over, sets `strict`.
-    pub(crate) is_strict: bool,
-    /// The file that the warning is about, if it is a configuration.
+    pub(crate) message: Message,
+    /// The file, if it is a configuration.
     config: Option<PathBuf>,
 }
 
 impl PassedOver {
     /// Searches the absolute directory `module` and its parents, as far as the lookup would. Like
     /// the lookup, it starts outside any `.terragrunt-cache` or `.terraform` directory.
-    pub(crate) fn find(providers: &KeyProviders<'_>, module: &Path) -> Self {
+    pub(crate) fn find(providers: &KeyProviders<'_>, module: &Path) -> Option<Self> {
         let config = providers.config;
         let own_directory = canonical(config.directory());
         let module = lookup::outside_caches(module);
@@ -56,11 +52,7 @@ impl PassedOver {
             repository(&module).unwrap_or(&module)
         };
 
-        let mut found = Self {
-            warning: None,
-            config: None,
-            is_strict: config.is_strict(),
-        };
+        let mut found = None;
         for directory in module.ancestors().take_while(|path| path.starts_with(top)) {
             let other = directory.join(FILE_NAME);
             // A file that a Terragrunt stack copied from a unit's source may not choose the key.
@@ -69,26 +61,28 @@ impl PassedOver {
             if has_config && is_in_use(config, &other) {
                 break;
             }
-            // A passed-over file's `strict` applies even if the next step finds nothing to warn of.
-            found.is_strict |= has_config && lookup::sets_strict(&other);
 
             // Another configuration that uses this directory's key file selects the same key, so
-            // this comes before the warnings.
+            // this comes first.
             let key_file = directory.join(team::FILE_NAME);
             if key_file.is_file() && used_key_file(providers) == Some(canonical(&key_file)) {
                 break;
             }
 
             if has_config && encrypts(&other) {
-                found.warning = Some(about_config(&module, &other));
-                found.config = Some(other);
-                break;
+                return Some(Self {
+                    message: about_config(&module, &other),
+                    config: Some(other),
+                });
             }
 
             // A key file beside the configuration in use does not suggest a missing `keyhost.hcl`.
-            // The search goes on, and only a passed-over configuration above replaces this warning.
-            if key_file.is_file() && directory != own_directory && found.warning.is_none() {
-                found.warning = Some(about_key_file(&module, &key_file));
+            // The search goes on, and only a passed-over configuration above replaces this one.
+            if key_file.is_file() && directory != own_directory && found.is_none() {
+                found = Some(Self {
+                    message: about_key_file(&module, &key_file),
+                    config: None,
+                });
             }
         }
         found
@@ -96,36 +90,45 @@ impl PassedOver {
 
     /// An opaque block that encrypts the state, unless the passed-over file has the same block.
     ///
-    /// The caller drops the warning if the key in use decrypts the existing state. That proves
-    /// nothing for an *opaque* provider, which is an `external` program or a component with network
-    /// access. Its service may decrypt production's state while the block names the development
-    /// key.
+    /// An *opaque* provider is an `external` program or a component with network access. Its service
+    /// may decrypt production's state while the block names the development key.
     pub(crate) fn other_opaque_block(
         &self,
         providers: &KeyProviders<'_>,
         module: &Path,
     ) -> Option<Address> {
-        let is_shared = |block: &Address| {
-            self.config
-                .as_ref()
-                .is_some_and(|path| has_same_block(providers, block, path, module).unwrap_or(false))
-        };
-
         providers
             .blocks
             .opaque_behind(writer(providers, &TargetName::State).as_slice())
             .into_iter()
-            .find(|block| !is_shared(block))
+            .find(|block| !self.has_block(providers, block, module))
+    }
+
+    /// Whether the passed-over file encrypts states with the same blocks, apart from their logins.
+    pub(crate) fn has_same_key(&self, providers: &KeyProviders<'_>, module: &Path) -> bool {
+        let Some(address) = writer(providers, &TargetName::State) else {
+            return false;
+        };
+
+        providers.config.providers_behind(&address).len() == 1
+            && is_named_in_service(providers, &address)
+            && self.has_block(providers, &address, module)
+    }
+
+    fn has_block(&self, providers: &KeyProviders<'_>, block: &Address, module: &Path) -> bool {
+        self.config
+            .as_ref()
+            .is_some_and(|path| has_same_block(providers, block, path, module).unwrap_or(false))
     }
 
     /// How to use the nearer file.
     pub(crate) fn advice(self) -> Option<String> {
-        self.warning?.advice().first().cloned()
+        self.message.advice().first().cloned()
     }
 }
 
 /// Whether the configuration at `path` encrypts `module` with a block that differs from `block`
-/// only in its secret attributes, as a CI job's copy of a configuration does.
+/// only in its login, as a CI job's copy of a configuration does.
 fn has_same_block(
     providers: &KeyProviders<'_>,
     block: &Address,
@@ -144,17 +147,25 @@ fn has_same_block(
         // A program runs in its configuration's directory, and may take the key's name from there.
         canonical(own.directory()) == canonical(other.directory())
     } else {
-        own.component(block)?.sha256 == other.component(block)?.sha256
+        // A native provider has no component.
+        let digest = |config: &Config| Some(config.component(block).ok()?.sha256.clone());
+        digest(own) == digest(&other)
     };
     // If only `other` depends on the workspace, a match in this one says nothing about the rest,
     // for which `own` has the same block.
     let has_same_workspace = own.depends_on_workspace() || !other.depends_on_workspace();
-    if !(is_writer && has_same_code && has_same_workspace) {
+    let has_same_recovery = recovery_keys(own)? == recovery_keys(&other)?;
+    if !(is_writer && has_same_code && has_same_workspace && has_same_recovery) {
         return Ok(false);
     }
 
     let descriptor = providers.blocks.descriptor(block)?;
-    let attributes = other.decode_plain(block, &descriptor)?;
+    let selecting_attributes = |config: &Config| -> Result<_> {
+        let mut attributes = config.decode_plain(block, &descriptor)?;
+        attributes.retain(|name, _| selects_key(providers, block, name));
+        Ok(attributes)
+    };
+    let attributes = selecting_attributes(&other)?;
 
     // `other` has *borrowed* variable values from `own`. If the module's `var_files` would replace
     // one in real use, equal attributes prove nothing, unless `own` too has it from `var_files`.
@@ -168,7 +179,14 @@ fn has_same_block(
         }
     }
 
-    Ok(own.decode_plain(block, &descriptor)? == attributes)
+    Ok(selecting_attributes(own)? == attributes)
+}
+
+/// The inline keys and the file of a configuration's `recovery` block.
+fn recovery_keys(config: &Config) -> Result<(Vec<String>, Option<PathBuf>)> {
+    let recovery = config.recovery()?.unwrap_or_default();
+    let file = recovery.recipients_file.as_deref().map(canonical);
+    Ok((recovery.recipients, file))
 }
 
 fn about_config(module: &Path, config: &Path) -> Message {
@@ -227,33 +245,7 @@ impl KeyProviders<'_> {
     #[doc(hidden)]
     pub fn advice_before_rekey(&self, module: &Path) -> Option<String> {
         PassedOver::find(self, &canonical(module))
-            .advice()
+            .and_then(PassedOver::advice)
             .or_else(|| command_variable(self).map(|name| before_rekey(self, name)))
-    }
-
-    /// Recommends `strict` if the states of the repository can have different keys.
-    #[doc(hidden)]
-    pub fn strict_advice(&self) -> Option<Message> {
-        let config = self.config;
-        let address = writer(self, &TargetName::State)?;
-        if config.is_strict() {
-            return None;
-        }
-
-        let directory = canonical(config.directory());
-        let has_several_configs = || {
-            let tree = Tree::read(repository(&directory).unwrap_or(&directory));
-            tree.configs.iter().filter(|path| encrypts(path)).count() > 1
-        };
-        let has_several_keys = config.depends_on_workspace()
-            || !plain_variables(self, &[address]).is_empty()
-            || has_several_configs();
-
-        has_several_keys.then(|| {
-            message!(
-                "the states can have different keys, and some ways to mix them up cause only a warning",
-                help = "if they have different readers, add `strict = true` to each keyhost.hcl once everyone has keyhost 0.6.0"
-            )
-        })
     }
 }

@@ -170,9 +170,8 @@ impl Resolver {
         }
     }
 
-    /// The other configurations that may have encrypted a unit's data: those above it, the starting
-    /// one (now and as first loaded), and for a Terragrunt dependency all in the repository. One
-    /// that does not load has no key to try, and is left out.
+    /// The other configurations that may have encrypted a unit's data: those above it, and the
+    /// starting one (now and as first loaded). One that does not load has no key, and is left out.
     pub(crate) fn predecessors(&self, lookup: &Lookup, unit: &Unit) -> Vec<Arc<Loaded>> {
         let mut paths: Vec<_> = self
             .candidates(lookup, &unit.site)
@@ -180,11 +179,6 @@ impl Resolver {
             .flatten()
             .collect();
         paths.push(self.loader.root.path.clone());
-        // Terragrunt reads a dependency in a directory that does not identify it, so the state
-        // could be that of any unit.
-        if unit.site.origin == Origin::Dependency && lookup.searches_for_configs {
-            paths.extend(lookup.tree().configs.iter().map(|path| relative(path)));
-        }
 
         let configs = paths
             .iter()

@@ -1,13 +1,11 @@
 //! Searches the modules for settings that affect the generated `TF_ENCRYPTION`.
 //!
 //! `tofu` merges `TF_ENCRYPTION` over a module's own `encryption` block, so a generated setting
-//! would replace the module's. keyhost therefore leaves out what a module already has. It also
-//! generates a `default` for remote states only if a module needs one, because `tofu` warns about
-//! the `unencrypted` method in it.
+//! would replace the module's. keyhost therefore leaves out a target that its configuration only
+//! implies, if a module has other keys for it.
 //!
 //! Data sources are found by searching the text, because Terragrunt generates files from strings.
-//! A missed one may get no `default`, and could then not read an encrypted state. A false match can
-//! cause that warning, or stop a module that requires encrypted remote states under a wrapper.
+//! A false match can stop a module that would accept an unencrypted remote state if it had one.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -35,7 +33,7 @@ const ENCRYPTION_WORDS: [&str; 3] = ["key_provider", "fallback", "remote_state_d
 /// of them.
 #[derive(Default)]
 pub(crate) struct Survey {
-    /// Whether a file mentions `terraform_remote_state`, so that a `default` is needed.
+    /// Whether a file mentions `terraform_remote_state`.
     pub(crate) reads_remote_state: bool,
     pub(crate) sources: DataSources,
     /// Whether a module calls a child module, which may not be installed yet.
@@ -43,15 +41,12 @@ pub(crate) struct Survey {
     /// The data sources for which a module's own `encryption` block has a method that does not come
     /// from keyhost. Other configurations' settings for these names are left out.
     pub(crate) foreign_sources: BTreeSet<String>,
-    /// The caller sets this if the settings must also serve modules that do not exist yet, as for a
-    /// wrapper or `init --print`. With a team key, a `default` is then always needed.
-    pub(crate) is_incomplete: bool,
-    /// Whether a module's `remote_state_data_sources` has a `default`. keyhost then generates none,
-    /// except with a team key.
+    /// Whether a module's `remote_state_data_sources` has a `default`.
     pub(crate) has_remote_default: bool,
-    /// Whether that `default` might use other key providers than the module's `state` target. It is
-    /// then kept even with a team key.
+    /// Whether that `default` has other keys than the module's `state` target.
     pub(crate) has_other_remote_default: bool,
+    /// The same for its `plan` target.
+    pub(crate) has_other_plan: bool,
     /// Whether a module's `state` target has a fallback, which a generated one would replace.
     pub(crate) has_state_fallback: bool,
     /// The same for its `plan` target.
@@ -125,7 +120,8 @@ impl Survey {
     /// Adds the settings of a module's own `encryption` block.
     fn add_encryption(&mut self, outline: Outline) {
         self.has_remote_default |= outline.has_remote_default;
-        self.has_other_remote_default |= outline.has_other_remote_default;
+        self.has_other_remote_default |= outline.has_other_keys(&TargetName::Remote(String::new()));
+        self.has_other_plan |= outline.has_other_keys(&TargetName::Plan);
         self.has_state_fallback |= outline.state.len() > 1;
         self.has_plan_fallback |= outline.plan.len() > 1;
 

@@ -1,6 +1,6 @@
-//! Finds an `encryption` block in a module that would accept data from outside the team.
+//! Finds an `encryption` block in a module that would accept data which `keyhost.hcl` does not.
 //!
-//! A team key also authenticates: only a member can write a state that it decrypts. But `tofu`
+//! Whoever has a key that a module accepts can forge its state, and plaintext needs no key. `tofu`
 //! follows the module's own `encryption` block, which may be older than `keyhost.hcl`. Such a
 //! *stale* block keeps accepting what the configuration no longer does, such as unencrypted states.
 //!
@@ -15,9 +15,9 @@ use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::{Message, message};
 
-use crate::keys::decision::{Circumstances, Key, decide};
+use crate::keys::decision::Key;
 use crate::keys::key_provider::KeyProviders;
-use crate::keys::migration::Migration;
+use crate::keys::key_provider::selection::writer;
 use crate::keys::state::fallbacks;
 use crate::opentofu::agent::Agent;
 use crate::opentofu::state_resolution::resolver::Unit;
@@ -43,15 +43,16 @@ enum Judgement {
     Unknown,
 }
 
-/// Describes how a module's own block undermines the team key of its state, if it does.
+/// Describes how a module's own block undermines the key of its state, if it does.
 pub(crate) fn problem(agent: &Agent, unit: &Unit) -> Option<Message> {
     let session = agent.session(&unit.loaded);
-    if !session.has_team() {
+    let config = session.config();
+    if config.is_module() || writer(session.providers(), &TargetName::State).is_none() {
         return None;
     }
 
     let outline = Outline::read(&unit.site.working, &Inputs::default());
-    let kind = match methods_of(&outline, &TargetName::State) {
+    let kind = match outline.methods_of(&TargetName::State) {
         None | Some([OwnMethod::Undeclared, ..]) => BlockKind::NeedsExec,
         Some(_) => BlockKind::Standalone,
     };
@@ -70,7 +71,7 @@ pub(crate) fn problem(agent: &Agent, unit: &Unit) -> Option<Message> {
 
 fn describe(name: &TargetName, unit: &Unit) -> Message {
     let mut problem = message!(
-        "the module's own `encryption` block accepts {} from outside the team",
+        "the module's own `encryption` block accepts more than keyhost.hcl for {}",
         fallbacks::data_of(name),
         help = "delete that block, or regenerate it with `keyhost init --print hcl`"
     );
@@ -126,13 +127,7 @@ fn has_primary_key(methods: &[OwnMethod], index: usize) -> bool {
     index == 0 || (is_keyhost && methods[index] == methods[0])
 }
 
-fn methods_of<'a>(outline: &'a Outline, name: &TargetName) -> Option<&'a [OwnMethod]> {
-    let (_, methods) = outline.targets.iter().find(|(other, _)| other == name)?;
-    Some(methods.as_slice())
-}
-
-/// The configuration's targets that the block omits, and the default for remote states, with the
-/// methods that `tofu` uses instead. Plans are not checked if the configuration omits them too.
+/// The targets that the block omits, with the methods that `tofu` uses instead.
 fn missing_targets(
     outline: &Outline,
     module: &Survey,
@@ -141,7 +136,7 @@ fn missing_targets(
     // The empty name stands for the `default` block of `remote_state_data_sources`.
     let default = TargetName::Remote(String::new());
     let unencrypted = [OwnMethod::Unencrypted];
-    let default_methods = methods_of(outline, &default).unwrap_or(&unencrypted);
+    let default_methods = outline.methods_of(&default).unwrap_or(&unencrypted);
 
     // A named target does not cover the instances that `count` or `for_each` gives its data source,
     // so any data source needs the default. A child module may have data sources too.
@@ -150,8 +145,8 @@ fn missing_targets(
     unit.loaded
         .config
         .targets()
-        .chain([default])
-        .filter(|name| methods_of(outline, name).is_none())
+        .chain([TargetName::Plan, default])
+        .filter(|name| outline.methods_of(name).is_none())
         .filter_map(|name| {
             let methods = match &name {
                 TargetName::Plan => &unencrypted,
@@ -177,13 +172,7 @@ fn judge(providers: &KeyProviders<'_>, name: &TargetName, method: &OwnMethod) ->
         _ => return Judgement::Unknown,
     };
 
-    // The block encrypts this target even if the configuration has no block for it. `needs_key`
-    // then compares its key with those for states.
-    let circumstances = Circumstances {
-        needs_key: provider.is_some(),
-        ..Circumstances::default()
-    };
-    let Ok(decision) = decide(providers, name, &circumstances, &Migration::None) else {
+    let Ok(decision) = providers.decide(name) else {
         return Judgement::Unknown;
     };
 

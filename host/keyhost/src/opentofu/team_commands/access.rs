@@ -29,11 +29,9 @@ use super::retire::incomplete_checkout;
 use super::setup::recipients;
 use super::{Selector, TeamKey, key_files};
 use crate::error::Result;
-use crate::keys::migration::Migration;
 use crate::keys::readers::Recipient;
 use crate::keys::recovery;
 use crate::keys::state::fallbacks;
-use crate::opentofu::agent::relatives::relatives_among;
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::inventory::root_modules::{find_root_modules, find_unused_modules};
 use crate::opentofu::inventory::{Gap, Inventory};
@@ -42,7 +40,6 @@ use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::gap::Sign;
 use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::neighbour::is_neighbour;
-use crate::opentofu::state_resolution::resolver::Unit;
 use crate::opentofu::state_resolution::site::StateVariables;
 use crate::opentofu::status::Status;
 use crate::paths::{canonical, directory_of, identity, repository, shown};
@@ -132,8 +129,6 @@ impl Module<'_> {
             is_meant_to_be_plaintext: decision.writer().is_plaintext(),
             status: status.clone(),
         });
-
-        access.add_parent_configs(agent, &unit);
 
         // `TF_ENCRYPTION` has replaced settings of the configuration, so those were not examined.
         if session.config().is_overridden() {
@@ -229,29 +224,6 @@ impl Access {
             if !is_examined && let Err(error) = self.add_unused_config(inventory, path) {
                 self.gaps
                     .push(message!("cannot examine {}", shown(path), cause = error));
-            }
-        }
-    }
-
-    /// Adds the other configurations whose keys a module accepts without `--migrate-from`, such as
-    /// that of a parent directory. They count even if they are above the searched directories.
-    fn add_parent_configs(&mut self, agent: &Agent, unit: &Unit) {
-        let parents = agent.resolver.predecessors(&agent.resolver.lookup, unit);
-        let default_remote_state = TargetName::Remote(String::new());
-        // This flag is for a saved plan that may belong to another backend location.
-        let may_be_elsewhere = false;
-
-        for target in [TargetName::State, TargetName::Plan, default_remote_state] {
-            let relatives = relatives_among(
-                agent,
-                &parents,
-                unit,
-                &target,
-                &Migration::None,
-                may_be_elsewhere,
-            );
-            for (parent, _) in relatives.admitted {
-                self.add_config(agent, &parent, Variant::Assumed);
             }
         }
     }

@@ -30,16 +30,8 @@ pub(crate) fn constant_variable_advice(providers: &KeyProviders<'_>, name: &str)
         .flat_map(|address| config.providers_behind(address))
         .collect();
 
-    let is_user_name = |block| config.attribute_uses(block, "username", name);
     let is_in_plain_attribute = |block| providers.blocks.visible_variables(block).contains(&name);
-    if blocks.iter().any(is_user_name) {
-        // A KMS's `username` selects the key, because some services have a key for each user. But
-        // each user needs their own value. So a literal can only be temporary, to get past the
-        // refusal of `rekey`.
-        format!(
-            "{literal}; if all users have the same key, write your own name there until the rekey has finished"
-        )
-    } else if blocks.iter().any(is_in_plain_attribute) {
+    if blocks.iter().any(is_in_plain_attribute) {
         // An attribute that is not secret refuses a `sensitive` variable.
         literal.to_owned()
     } else {
@@ -47,10 +39,10 @@ pub(crate) fn constant_variable_advice(providers: &KeyProviders<'_>, name: &str)
     }
 }
 
-/// What to do before a rekey, if a command's value for the variable `name` would select the keys.
+/// How to rekey, if a command's value for the variable `name` would select the keys.
 pub(crate) fn before_rekey(providers: &KeyProviders<'_>, name: &str) -> String {
     format!(
-        "var.{name} selects the key, and a rekey would give its one value to every state; first {SELECT_BY_STATE}; {}",
+        "var.{name} selects the key, so rekey one state at a time, with `--var {name}=VALUE`; for many states, {SELECT_BY_STATE}; {}",
         constant_variable_advice(providers, name)
     )
 }

@@ -226,7 +226,7 @@ impl<'a> Writer<'a> {
         free_keys.remove(&key);
 
         let role = Role::Read {
-            config: self.loaded.variant.identity.clone(),
+            config: self.loaded.variant.identity.to_string_lossy().into_owned(),
             provider: method.provider.to_string(),
         };
         let provider = self.provider(&layout.target.name, role, &key)?;
@@ -268,8 +268,8 @@ impl<'a> Writer<'a> {
     /// The methods for `unencrypted`, or for the other side of a migration.
     fn other_methods(&mut self, target: &Target, other: &OtherMethod) -> Result<Vec<Expression>> {
         match other {
-            // A parent configuration's keys need no method, because the agent tries them.
-            OtherMethod::Parent => Ok(Vec::new()),
+            // Another configuration's keys need no method, because the agent tries them.
+            OtherMethod::Parent | OtherMethod::KeyFile(_) => Ok(Vec::new()),
             OtherMethod::Unencrypted => Ok(vec![self.blocks.unencrypted()?]),
             OtherMethod::Module(address) => Ok(vec![blocks::reference(address)?]),
             OtherMethod::OpenTofu => {

@@ -34,8 +34,7 @@ impl Writer<'_> {
         if self.encryption.migration == Migration::To(OtherMethod::OpenTofu)
             && self.encryption.access != Access::ReadOnly
         {
-            let role = Role::Export(self.loaded.variant.clone());
-            let command = self.command(&TargetName::Remote(PROBE.to_owned()), role)?;
+            let command = self.command(&TargetName::Remote(PROBE.to_owned()), Role::Export)?;
             return add_probe(command, &mut self.blocks);
         }
         Ok(())
@@ -64,7 +63,6 @@ pub(crate) fn add_plaintext_probe(
         },
         keys: DecryptionKeys::Usual,
         is_rekey: false,
-        needs_backup: false,
         expected: None,
     };
     add_probe(call_command(encryption, agent, call)?, blocks)

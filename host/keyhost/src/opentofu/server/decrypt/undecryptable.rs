@@ -15,14 +15,14 @@
 use std::path::{Path, PathBuf};
 
 use keyhost_config::inputs::Inputs;
-use keyhost_config::lookup::relative_to;
+use keyhost_config::lookup::{FILE_NAME, relative_to};
 use keyhost_config::outline::{Outline, OwnMethod};
 use keyhost_config::target::TargetName;
 use keyhost_config::template::quote;
 use keyhost_secrets::message::{Message, message, shell_word};
 use keyhost_secrets::shown_text::{self, sanitize};
 
-use super::{RESTORE_STATE_BLOCK, kind_of_data};
+use super::kind_of_data;
 use crate::error::{Error, failure};
 use crate::keys::key_provider::metadata::{MetadataError, StoredMetadata, listed};
 use crate::keys::overridden;
@@ -52,7 +52,7 @@ pub(super) struct Undecryptable<'a> {
     /// Empty if nothing could be tried, for lack of metadata or of a method.
     pub(super) causes: Vec<Cause>,
     /// Whether a parent configuration has a key that was not tried.
-    pub(super) excludes_parent: bool,
+    pub(super) could_try_parent: bool,
 }
 
 impl Undecryptable<'_> {
@@ -184,9 +184,12 @@ impl Undecryptable<'_> {
         {
             return message.without_help().help("in that method's key provider, set `encrypted_metadata_alias` to the name that was found");
         }
-        message.or_help(Some(
-            "check the passphrase or key of the method in its `remote_state_data_source` block",
-        ))
+
+        let help = "check the passphrase or key of the method in its `remote_state_data_source` block; if the other module has moved to another key, change or delete that block";
+        if self.has_other_key() {
+            return message.without_help().help(help);
+        }
+        message.or_help(Some(help))
     }
 
     fn for_plan(&self, message: Message) -> Message {
@@ -254,9 +257,6 @@ impl Undecryptable<'_> {
                 "check the passphrase or key; if it was changed, add the old method as a fallback",
             ));
         }
-        if !self.session.config().has_target(&TargetName::State) {
-            return message.or_help(Some(RESTORE_STATE_BLOCK));
-        }
         // keyhost got no metadata, and `tofu` never sends that of its built-in key providers.
         if self.causes.is_empty() {
             return message.or_help(Some("run `keyhost rekey --migrate-from opentofu` if OpenTofu encrypted it with the same settings, or `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module"));
@@ -270,19 +270,11 @@ impl Undecryptable<'_> {
         let is_outdated = self
             .errors()
             .any(|error| matches!(error, Error::Team(TeamError::NewerGeneration { .. })));
-        if !self.could_try_parent() || self.has_known_cause() || is_outdated {
+        if !self.could_try_parent || self.has_known_cause() || is_outdated {
             return message;
         }
 
-        // Only these two settings exclude a parent's key.
-        let reason = if self.session.has_team() {
-            "has a team key"
-        } else {
-            "is enforced"
-        };
-        message.help(format!(
-            "the state {reason}, so no parent's key was tried; to allow that once, pass `--migrate-from parent`"
-        ))
+        message.help("if the state still has the key of a parent directory, another workspace or other variables, run `keyhost rekey --migrate-from parent`")
     }
 
     fn for_wrong_key(&self, message: Message) -> Message {
@@ -354,13 +346,9 @@ impl Undecryptable<'_> {
         ))
     }
 
-    fn could_try_parent(&self) -> bool {
-        self.excludes_parent && self.resolved.call.keys == DecryptionKeys::Usual
-    }
-
     /// Like [`Self::other_team`], for the key file of a parent directory.
     fn parent_team(&self) -> Option<Message> {
-        if !self.could_try_parent() {
+        if !self.could_try_parent {
             return None;
         }
 
@@ -399,6 +387,16 @@ impl Undecryptable<'_> {
         let module = self.resolved.unit.site.source();
         // The key files above the module are its own, or those that `--migrate-from parent` tries.
         let file = self.file_with(&generation, |directory| !module.starts_with(directory))?;
+
+        if file.with_file_name(FILE_NAME).is_file() {
+            return Some(message!(
+                "{} has that generation",
+                shown(&file),
+                help = "if you moved the module, run `keyhost rekey --migrate-from {} {}`",
+                shell_word(&shown(&file)),
+                shell_word(&shown(module))
+            ));
+        }
 
         let from_config = relative_to(&canonical(self.session.path().parent()?), &file);
         let literal = |text: &str| quote(&sanitize(text));

@@ -1,29 +1,24 @@
 //! The [key check](super) for keyhost's own commands: `rekey`, `status` and `keyhost state`.
 //!
-//! These commands can give a state the wrong key in four ways, each with its method of [`Doubts`]:
+//! A rewrite adds no data to a state, so it is always allowed if the state confirms the key.
+//! Otherwise it can give the state the wrong key in two ways, each with its method of [`Doubts`]:
 //!
 //! - `add_inputs`: keyhost's variables differ from those of a plain `tofu apply` in the module,
 //!   which could then no longer read the state.
 //! - `add_rewrite`: one value reaches states that need different ones. `rekey --var env=prod` gives
 //!   production's key to every workspace that it covers.
-//! - `add_recovery`: a recovery identity decrypts several states, and so hides such a mistake.
-//! - `add_outdated`: the Git checkout lacks a change of the team key, such as a member's removal.
 //!
-//! A [`Case`] weighs the doubts against the [`Proof`], which is what the existing state shows about
-//! the key. Most doubts cause a warning, or a refusal under `strict`. Several are excused if the
-//! state *fits* the key: it decrypts, and would keep its readers.
-//!
-//! An *opaque* block is a program or service that may decrypt a state whichever key the block
-//! names. No state can show that its variables are right.
+//! No state excuses a checkout that lacks a change of the team key, such as a member's removal.
 
 use std::path::Path;
 
 use keyhost_config::target::TargetName;
+use keyhost_secrets::message::{Explain, Message};
 
-use super::doubts::Doubts;
+use super::doubts::{DoubtKind, Doubts, Rewrite};
 use super::proof::Proof;
-use super::verdict::{Action, Case, Command};
-use crate::error::Result;
+use super::verdict::{Action, judge};
+use crate::error::{Result, UnitError};
 use crate::keys::external_key_provider::metadata::unwrap;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
@@ -64,33 +59,42 @@ pub(crate) fn check_rekey(
     let tofu = Tofu::usual(&site.working, &apply);
     let addresses = Vec::from_iter(writer(providers, &TargetName::State));
 
+    refuse_outdated(branch::outdated(providers, &addresses, site.source()))?;
+    let Some(proof) = proof else {
+        return Ok(());
+    };
+
     let mut doubts = Doubts::new(providers, site.source());
     // In a real run, the inputs are compared when `tofu` requests its key.
     if run == RekeyMode::Preview {
         doubts.add_inputs(&comparison, tofu, &addresses);
     }
-    // Values can select a wrong new key only if the state gets the configured one.
-    if proof.is_some() {
-        let variables = selecting_variables(module, providers, workspace);
-        doubts.add_rewrite(&comparison, tofu, &addresses, &variables);
-        doubts.add_recovery(providers, module.coverage);
-    }
-    doubts.add_outdated(branch::outdated(providers, &addresses, site.source()));
-
-    // A key that the state does not get needs no proof, so it counts as confirmed.
-    let proof = proof.unwrap_or(Proof::Confirms);
-    // In an export, `tofu` gets the new key itself, so the state cannot excuse other inputs.
-    let command = Command {
-        is_export: module.runner.migration == Migration::To(OtherMethod::OpenTofu),
-        ..Action::Rewrites.into()
+    let rewrite = Rewrite {
+        variables: &selecting_variables(module, providers, workspace),
+        coverage: module.coverage,
+        workspace: Some(workspace),
     };
-    for warning in Case::new(doubts, command).decide(|| proof.into())? {
-        agent.warn_about_key(&warning);
-    }
-    Ok(())
+    doubts.add_rewrite(&comparison, tofu, &addresses, &rewrite);
+
+    // In an export, `tofu` gets the new key itself, so the state cannot excuse other inputs.
+    let action = match module.runner.migration {
+        Migration::To(OtherMethod::OpenTofu) => Action::Writes,
+        _ => Action::Rewrites,
+    };
+    judge_without_plan(&doubts, action, proof)
 }
 
-/// For `status`: warns if the user's own commands in this module would select another key. Returns
+fn refuse_outdated(outdated: Option<Message>) -> Result<()> {
+    outdated.map_or(Ok(()), |message| {
+        Err(UnitError::DifferentInputs(message).into())
+    })
+}
+
+fn judge_without_plan(doubts: &Doubts, action: Action, state: Proof) -> Result<()> {
+    judge(doubts, action, || Proof::Absent.into(), || state.into())
+}
+
+/// For `status`: warns if keyhost would refuse the user's own `tofu apply` in this module. Returns
 /// a variable through which a rekey could give the state another environment's key, so that
 /// `status` can qualify its advice to rekey.
 pub(crate) fn review_inputs<'a>(
@@ -98,7 +102,7 @@ pub(crate) fn review_inputs<'a>(
     providers: &KeyProviders<'a>,
     workspace: &str,
     proof: Proof,
-) -> Result<Option<&'a str>> {
+) -> Option<&'a str> {
     let agent = module.runner.agent();
     let site = &module.location.site;
     let environment = tofu_environment(module);
@@ -109,18 +113,23 @@ pub(crate) fn review_inputs<'a>(
 
     let mut doubts = Doubts::new(providers, site.source());
     doubts.add_inputs(&comparison, tofu, &addresses);
-    for warning in Case::new(doubts, Action::Reports).decide(|| proof.into())? {
-        agent.warn_about_key(&warning);
+    // Before the first write, nothing can settle an unknown, and there is no state to report on.
+    let is_contradicted = doubts
+        .gravest()
+        .is_some_and(|doubt| matches!(doubt.kind, DoubtKind::Contradiction));
+    if (is_contradicted || proof != Proof::Absent)
+        && let Err(refusal) = judge_without_plan(&doubts, Action::Writes, proof)
+    {
+        agent.warn(&refusal.explain());
     }
 
     // If the state lacks the configured key or readers, any selecting variable may be the reason.
     // Otherwise only one of an opaque block is in doubt, because keyhost cannot see its effect.
     let changes_key = proof != Proof::Absent && !proof.fits_key();
     let opaque = comparison.opaque_variables(tofu, &addresses);
-    let is_opaque = |name: &str| opaque.iter().any(|(variable, _)| variable.name == name);
-    Ok(selecting_variables(module, providers, workspace)
+    selecting_variables(module, providers, workspace)
         .into_iter()
-        .find(|name| changes_key || is_opaque(name)))
+        .find(|name| changes_key || opaque.contains_key(name))
 }
 
 fn tofu_environment(module: &Module<'_>) -> Environment {
@@ -148,14 +157,6 @@ fn selecting_variables<'a>(
 }
 
 impl KeyProviders<'_> {
-    /// Like [`Self::check_inputs_in`], with the file's old and new metadata if it has a `rotation`.
-    #[doc(hidden)]
-    pub fn check_rotation_in(&self, module: &Path, rotation: Option<Rotation<'_>>) -> Result<()> {
-        let variables: Vec<_> = selection::command_variables(self).collect();
-        let doubts = self.file_doubts(&Environment::current(), module, &variables, false);
-        self.check_file(doubts, rotation)
-    }
-
     /// Checks one of the files that `keyhost state` rewrites. If the user has named the
     /// configuration (`is_named`), as with `--config`, `add_inputs` does not apply.
     #[doc(hidden)]
@@ -171,27 +172,38 @@ impl KeyProviders<'_> {
             return Ok(());
         };
 
+        // The key file itself is compared when the file is encrypted.
+        refuse_outdated(branch::nearer_file(self, module))?;
+
         let variables: Vec<_> = selection::command_variables(self)
             .filter(|name| !states.declares_value(file, self.config, name))
             .collect();
-        let mut doubts = self.file_doubts(&Environment::current(), module, &variables, is_named);
-
-        // Any other file of the command may be the state of another backend or workspace.
-        let coverage = Coverage {
-            has_other_locations: states.has_several_files,
-            has_other_workspaces: states.has_several_files,
+        let rewrite = Rewrite {
+            variables: &variables,
+            // Any other file of the command may be the state of another backend or workspace.
+            coverage: Coverage {
+                has_other_locations: states.has_several_files,
+                has_other_workspaces: states.has_several_files,
+            },
+            workspace: None,
         };
-        doubts.add_recovery(self, coverage);
-        self.check_file(doubts, rotation)
+        self.check_file(
+            &Environment::current(),
+            module,
+            &rewrite,
+            is_named,
+            rotation,
+        )
     }
 
-    fn file_doubts(
+    fn check_file(
         &self,
         environment: &Environment,
         module: &Path,
-        selecting_variables: &[&str],
+        rewrite: &Rewrite<'_>,
         is_named: bool,
-    ) -> Doubts {
+        rotation: Option<Rotation<'_>>,
+    ) -> Result<()> {
         let comparison = Comparison::within(self, environment);
         let apply = comparison.usual_command("apply");
         let tofu = Tofu::usual(module, &apply);
@@ -201,28 +213,18 @@ impl KeyProviders<'_> {
         if !is_named {
             doubts.add_inputs(&comparison, tofu, &addresses);
         }
-        doubts.add_rewrite(&comparison, tofu, &addresses, selecting_variables);
-        // The key file itself is compared when the file is encrypted.
-        doubts.add_outdated(branch::nearer_file(self, module));
-        doubts
-    }
+        doubts.add_rewrite(&comparison, tofu, &addresses, rewrite);
 
-    fn check_file(&self, doubts: Doubts, rotation: Option<Rotation<'_>>) -> Result<()> {
-        let prove = || match rotation {
+        let proof = match rotation {
             Some((old, new)) => {
                 // `tofu` wraps an external provider's metadata in an entry of its own.
                 let (old, _) = unwrap(old.clone());
                 let (new, _) = unwrap(new.clone());
-                Proof::for_write(self, &access_changes(&old, &new)).into()
+                Proof::for_write(self, &access_changes(&old, &new))
             }
-            // The file exists, so it is not `Absent`, but this key did not decrypt it.
-            None => Proof::Unreadable.into(),
+            None => Proof::Unconfirmed,
         };
-
-        for warning in Case::new(doubts, Action::Rewrites).decide(prove)? {
-            self.user.warn_once(&warning);
-        }
-        Ok(())
+        judge_without_plan(&doubts, Action::Rewrites, proof)
     }
 }
 

@@ -48,14 +48,12 @@ use crate::opentofu::state_resolution::site::Location;
 pub(crate) enum Proof {
     /// There is no such data, or it is a plan that says nothing about this key.
     Absent,
-    /// The key decrypts the state, but the state is empty.
-    Empty,
-    /// The key does not decrypt the data, or the data could not be read.
-    Unreadable,
+    /// The state could not be read, so it may be missing too.
+    Unexamined,
+    /// The data has another key, is empty, or perhaps decrypts only through a recovery identity.
+    Unconfirmed,
     /// The key decrypts the data, but a write would change its readers or context.
     OtherReaders,
-    /// The data decrypts, but perhaps only through the recovery identity.
-    Recovered,
     /// The data decrypts, but might with another environment's values too, as with an opaque block.
     MerelyDecrypts,
     /// The data has this key, and a write would keep its readers and context.
@@ -63,16 +61,6 @@ pub(crate) enum Proof {
 }
 
 impl Proof {
-    pub(super) const ALL: [Self; 7] = [
-        Self::Absent,
-        Self::Empty,
-        Self::Unreadable,
-        Self::OtherReaders,
-        Self::Recovered,
-        Self::MerelyDecrypts,
-        Self::Confirms,
-    ];
-
     /// The proof for data that the configured key has decrypted, if the command does not write it.
     pub(crate) fn for_read(providers: &KeyProviders<'_>) -> Self {
         let address = writer(providers, &TargetName::State);
@@ -89,20 +77,19 @@ impl Proof {
         if !changes.is_empty() {
             Self::OtherReaders
         } else if providers.has_recovery_identity() {
-            Self::Recovered
+            Self::Unconfirmed
         } else {
             Self::for_read(providers)
         }
     }
 
     /// Whether the configured block decrypts the data, and keyhost can see no change of readers.
-    pub(super) fn fits_key(self) -> bool {
+    pub(crate) fn fits_key(self) -> bool {
         matches!(self, Self::MerelyDecrypts | Self::Confirms)
     }
 
-    /// Whether `tofu` could read the data, and then write it for other readers.
-    pub(super) fn may_change_readers(self) -> bool {
-        matches!(self, Self::OtherReaders | Self::Recovered)
+    pub(super) fn is_of_existing_data(self) -> bool {
+        !matches!(self, Self::Absent | Self::Unexamined)
     }
 
     fn because(self, cause: Message) -> Evidence {
@@ -161,7 +148,7 @@ pub(super) fn of_plan(
         return Proof::Absent.into();
     };
     let Ok(changes) = plan_changes(providers, &address, plan) else {
-        return Proof::Unreadable.into();
+        return Proof::Unconfirmed.into();
     };
 
     // A plan for another backend decrypts too if the `var_files` select the state's key but not the
@@ -174,13 +161,6 @@ pub(super) fn of_plan(
     let is_plan_opaque = !providers.blocks.opaque_behind(&[address]).is_empty();
     match Proof::for_write(providers, &changes) {
         Proof::Confirms if ignores_location || is_plan_opaque => Proof::MerelyDecrypts.into(),
-        Proof::OtherReaders => {
-            let cause = message!(
-                "the state would not get the saved plan's readers",
-                causes = changes
-            );
-            Proof::OtherReaders.because(cause.nested())
-        }
         proof => proof.into(),
     }
 }
@@ -221,14 +201,14 @@ pub(super) fn of_state(
             PulledState::Decrypted(state, stored) => {
                 of_decrypted_state(agent, unit, command, &state, &stored)
             }
-            PulledState::Garbled => Ok(Proof::Unreadable.because(message!(
+            PulledState::Garbled => Ok(Proof::Unconfirmed.because(message!(
                 "keyhost's key decrypts the state, but `tofu state pull` printed no valid state",
                 help = "if tofu is a wrapper, set KEYHOST_TOFU to the real program"
             ))),
             PulledState::Missing => Ok(Proof::Absent.because(lacks_key)),
-            PulledState::LacksKey => Ok(Proof::Unreadable.because(lacks_key)),
+            PulledState::LacksKey => Ok(Proof::Unconfirmed.because(lacks_key)),
         })
-        .unwrap_or_else(|error| Proof::Unreadable.because(error.explain()))
+        .unwrap_or_else(|error| Proof::Unexamined.because(error.explain()))
 }
 
 fn of_decrypted_state(
@@ -248,7 +228,7 @@ fn of_decrypted_state(
     {
         let changes = access_changes(stored, &agent.encryption_key(&session, &address)?.metadata);
         let proof = Proof::for_write(providers, &changes);
-        // The proof is `Recovered` or `OtherReaders`. This cause applies to both.
+        // The proof is `Unconfirmed` or `OtherReaders`. This cause applies to both.
         if providers.has_recovery_identity() {
             return Ok(proof.because(message!(
                 "with --recovery-identity, keyhost cannot tell which key the state of the workspace {workspace} has"
@@ -271,7 +251,7 @@ fn of_decrypted_state(
     );
     let may_fill_state = command.plans_or_writes() && !adds_nothing;
     if state.is_empty() && may_fill_state {
-        return Ok(Proof::Empty.because(message!(
+        return Ok(Proof::Unconfirmed.because(message!(
             "the state of the workspace {workspace} is empty, but already has keyhost's key",
             help = "before you select another key, delete that state, for example with `tofu workspace delete`"
         )));
@@ -281,7 +261,7 @@ fn of_decrypted_state(
 
 /// Opens `backend` for a nested `tofu`. That gets the `environment` of the calling one, which has
 /// the backend's credentials.
-pub(super) fn with_module<T>(
+fn with_module<T>(
     agent: &Agent,
     unit: &Unit,
     backend: &Backend,

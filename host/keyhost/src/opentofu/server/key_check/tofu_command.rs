@@ -1,10 +1,10 @@
 //! The [key check](super) for a `tofu` command.
 //!
 //! keyhost evaluates a key provider's block with its own variables and environment. If `tofu` would
-//! select another key from the same block, as after `-var env=prod`, keyhost must warn or refuse.
+//! select another key from the same block, as after `-var env=prod`, keyhost must refuse.
 //!
-//! [`CommandCheck`] collects the [`Doubts`], which are the reasons why the key may be wrong. A
-//! [`Case`] weighs them against what the state and the saved plan show ([`proof`]).
+//! [`CommandCheck`] collects the [`Doubts`], which are the reasons why the key may be wrong.
+//! [`judge`] weighs them against what the state and the saved plan show ([`proof`]).
 //!
 //! A call of the generated `TF_ENCRYPTION` arrives through [`check_first_call`]. A module's own
 //! `encryption` block reaches [`check_inputs`] through the agent or, if there is none, through
@@ -17,14 +17,16 @@ use std::slice;
 
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
+use keyhost_secrets::message::{Explain, message};
 
 use super::doubts::{DoubtKind, Doubts};
 use super::proof::{self, Proof};
-use super::verdict::{Action, Case, Command};
+use super::verdict::{Action, judge};
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::selection::{self, writer};
 use crate::keys::overridden;
+use crate::keys::team::branch;
 use crate::opentofu::agent::difference::{Comparison, Tofu, effective};
 use crate::opentofu::agent::protocol::{Call, Role};
 use crate::opentofu::agent::secrets::check_hidden;
@@ -36,16 +38,14 @@ use crate::opentofu::state_resolution::caller::Caller;
 use crate::opentofu::state_resolution::command_line::CommandLine;
 use crate::opentofu::state_resolution::download::Download;
 use crate::opentofu::state_resolution::environment::Environment;
-use crate::opentofu::state_resolution::loader::Variant;
 use crate::opentofu::state_resolution::resolver::Unit;
 use crate::paths::shown;
 
-#[derive(Clone, Copy)]
-pub(crate) enum KeySource<'a> {
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum KeySource {
     Keyhost,
-    /// `--migrate-to opentofu` has given `tofu` copies of the key provider blocks of this evaluated
-    /// configuration. It may be that of another module or workspace than the unit's.
-    Export(&'a Variant),
+    /// `--migrate-to opentofu` has given `tofu` copies of the key provider blocks.
+    Export,
 }
 
 /// Checks the request for a new key that `tofu` makes when it starts, before it changes anything.
@@ -67,7 +67,7 @@ pub(crate) fn check_first_call(
     let is_checked_target = call.target == TargetName::State || state.is_none();
     let source = match &call.role {
         Role::Write { .. } if is_checked_target => KeySource::Keyhost,
-        Role::Export(variant) => KeySource::Export(variant),
+        Role::Export => KeySource::Export,
         _ => return Ok(()),
     };
 
@@ -76,13 +76,13 @@ pub(crate) fn check_first_call(
     check_inputs(agent, unit, caller, &addresses, source)
 }
 
-/// Refuses or warns if the calling `tofu` would select other keys from these providers.
+/// Refuses the command if the calling `tofu` would select other keys from these providers.
 pub(crate) fn check_inputs(
     agent: &Agent,
     unit: &Unit,
     caller: &Caller,
     addresses: &[Address],
-    source: KeySource<'_>,
+    source: KeySource,
 ) -> Result<()> {
     // OpenTofu's versions can parse one command line differently, and every reading must pass.
     for reading in caller.readings() {
@@ -117,7 +117,7 @@ struct CommandCheck<'a> {
     /// The environment of `tofu`.
     theirs: &'a Environment,
     addresses: &'a [Address],
-    source: KeySource<'a>,
+    source: KeySource,
     is_run_by_keyhost: bool,
 }
 
@@ -137,37 +137,48 @@ impl CommandCheck<'_> {
         check_hidden(agent, &unit.site.working, line, self.theirs)?;
         warn_if_unlisted(agent, unit, line);
 
-        match written_backend(unit, self.caller) {
-            Some(backend) => self.check_key(session.providers(), &backend),
-            // The command encrypts nothing, not even the empty state that opening may create.
+        let Some(backend) = written_backend(unit, self.caller) else {
+            return Ok(());
+        };
+        self.warn_about_unkept_key(&backend);
+        match self.action(&backend) {
+            Some(action) => self.check_key(session.providers(), &backend, action),
             None => Ok(()),
         }
     }
 
-    fn check_key(&self, providers: &KeyProviders<'_>, backend: &Backend) -> Result<()> {
-        let Self { agent, unit, .. } = *self;
+    /// `None` if the command encrypts nothing, not even the empty state that opening may create.
+    fn action(&self, backend: &Backend) -> Option<Action> {
         let line = &self.caller.command;
-        let command = Command {
-            action: action(unit, line),
-            // Such a command, like `taint`, changes the state without evaluating the module.
-            only_edits: line.ignores_module_variables(),
-            creates_workspace: line.creates_workspace(),
-            creates_missing_state: !self.is_run_by_keyhost
-                && creates_missing_state(unit, line, backend),
-            may_copy_other_workspaces: !self.is_run_by_keyhost
-                && unit.site.may_copy_other_workspaces(self.caller),
-            is_export: matches!(self.source, KeySource::Export(_)),
-        };
-        let prove = || proof::of_state(agent, unit, backend, self.theirs, line);
-
-        // `call::check_call` keeps a leftover `TF_ENCRYPTION` from replacing the key of a write. A
-        // command such as `init` writes only if there is no state yet, so that is refused here.
-        if command.creates_missing_state
-            && let Err(error) = overridden::check(providers)
-            && prove().proof == Proof::Absent
-        {
-            return Err(error);
+        if writes(self.unit, line) {
+            // In an export, `tofu` gets the new key itself, so the state cannot excuse other inputs.
+            let is_rewrite = self.is_run_by_keyhost && self.source == KeySource::Keyhost;
+            return Some(if is_rewrite {
+                Action::Rewrites
+            } else {
+                Action::Writes
+            });
         }
+
+        let may_create = creates_missing_state(self.unit, self.caller, backend);
+        (may_create && !self.is_run_by_keyhost).then_some(Action::CreatesIfMissing)
+    }
+
+    /// If you add a doubt here, add it to [`KeyProviders::is_clear_without_location`] too.
+    fn check_key(
+        &self,
+        providers: &KeyProviders<'_>,
+        backend: &Backend,
+        action: Action,
+    ) -> Result<()> {
+        let Self {
+            agent,
+            unit,
+            addresses,
+            ..
+        } = *self;
+        let line = &self.caller.command;
+        let module = unit.site.source();
 
         let comparison = Comparison {
             location: Some(backend.describe(&unit.workspace, self.theirs)),
@@ -181,64 +192,62 @@ impl CommandCheck<'_> {
         } else {
             Tofu::typed(&unit.site.working, line)
         };
+        let plan = || proof::of_plan(providers, tofu, addresses);
 
-        let doubts = self.doubts(&comparison, tofu, backend, command);
-        let warnings = Case::new(doubts, command)
-            .with_plan(|| proof::of_plan(providers, tofu, self.addresses))
-            .decide(prove)?;
-        for warning in warnings {
-            agent.warn_about_key(&warning);
+        let mut doubts = Doubts::new(providers, module);
+        // A plan with a key of its own shows the variables, but not whether the right configuration
+        // selects the state's key.
+        let can_plan_confirm = doubts.is_empty()
+            || writer(providers, &TargetName::Plan) == writer(providers, &TargetName::State);
+
+        // `call::check_call` has refused this for a write, but not for a state that may be missing.
+        if let Err(error) = overridden::check(providers) {
+            doubts.add(DoubtKind::Contradiction, error.explain());
         }
-        Ok(())
-    }
-
-    /// If you add a doubt here, add it to [`KeyProviders::is_clear_without_location`] too.
-    fn doubts(
-        &self,
-        comparison: &Comparison<'_>,
-        tofu: Tofu<'_>,
-        backend: &Backend,
-        command: Command,
-    ) -> Doubts {
-        let Self { agent, unit, .. } = *self;
-        let providers = comparison.providers;
-
-        let mut doubts = Doubts::new(providers, unit.site.source());
-        doubts.add_inputs(comparison, tofu, self.addresses);
         let lookup = &agent.resolver.lookup;
-        let mismatch = plan_location::mismatch(providers, lookup, &unit.site, self.caller);
-        doubts.add_warning(DoubtKind::OtherLocation, mismatch);
+        // The plan was saved with other `var_files`. If its key depends on them and still decrypts
+        // it, the files were only renamed.
+        if let Some(message) = plan_location::mismatch(providers, lookup, &unit.site, self.caller)
+            && plan().proof != Proof::Confirms
+        {
+            doubts.add(DoubtKind::Contradiction, message);
+        }
+        doubts.add_inputs(&comparison, tofu, addresses);
+        if self.source == KeySource::Export {
+            doubts.add_export(&comparison, addresses);
+        }
+        // `rekey` has compared the branches already.
+        if !self.is_run_by_keyhost
+            && let Some(message) = branch::outdated(providers, addresses, module)
+        {
+            doubts.add(DoubtKind::Contradiction, message);
+        }
 
-        if !self.is_run_by_keyhost {
-            // The Git checkout may lack a team member's removal. Asking Git takes time.
-            if command.action == Action::Writes
-                || command.creates_workspace
-                || command.creates_missing_state
-            {
-                doubts.add_branch(providers, self.addresses);
-            }
-            // With `-lock=false`, `tofu` decrypts a local state again before it saves it, and may
-            // get another key unless the agent has kept the configuration of its first call.
-            let reads_again = backend.is_local() && self.caller.command.writes_without_lock();
-            if reads_again && agent.running.of(self.caller).is_none() {
-                doubts.add_unkept_key();
-            }
-        }
-        if let KeySource::Export(variant) = self.source {
-            let is_own_copy = *variant == unit.loaded.variant;
-            doubts.add_export(comparison, self.addresses, is_own_copy);
-        }
-        doubts
+        judge(
+            &doubts,
+            action,
+            || {
+                if can_plan_confirm {
+                    plan()
+                } else {
+                    Proof::Absent.into()
+                }
+            },
+            || proof::of_state(agent, unit, backend, self.theirs, line),
+        )
     }
-}
 
-fn action(unit: &Unit, command: &CommandLine) -> Action {
-    if writes(unit, command) {
-        Action::Writes
-    } else if command.plans_or_writes() {
-        Action::Plans
-    } else {
-        Action::Opens
+    /// With `-lock=false`, `tofu` decrypts a local state again before it saves it, and may get
+    /// another key unless the agent has kept the configuration of its first call.
+    fn warn_about_unkept_key(&self, backend: &Backend) {
+        let reads_again = backend.is_local() && self.caller.command.writes_without_lock();
+        if reads_again && !self.is_run_by_keyhost && self.agent.running.of(self.caller).is_none() {
+            self.agent.warn_about_key(&message!(
+                "tofu may not save the state if you switch branches or change the key while it runs",
+                cause = "with -lock=false, tofu decrypts a local state again before it writes, and ignores a failure",
+                help = "remove -lock=false"
+            ));
+        }
     }
 }
 
@@ -285,9 +294,13 @@ impl KeyProviders<'_> {
     /// Applies the agent's check of `TF_ENCRYPTION` to the `tofu` that started this process.
     ///
     /// # Errors
-    /// If it writes, and the variable replaces a team key or a `strict` configuration's key.
+    /// If it writes or creates a state, and the variable replaces the configured key.
     #[doc(hidden)]
-    pub fn check_override_for_tofu(&self) -> Result<()> {
+    pub fn check_override_for_tofu(
+        &self,
+        address: &Address,
+        options: impl FnOnce() -> Result<Options>,
+    ) -> Result<()> {
         let Err(error) = overridden::check(self) else {
             return Ok(());
         };
@@ -299,7 +312,9 @@ impl KeyProviders<'_> {
         if may_write {
             return Err(error);
         }
-        Ok(())
+
+        // `tofu` requests no key for a state whose method is replaced, so any request must do.
+        self.check_inputs_for_tofu(address, options)
     }
 
     /// Applies the agent's comparison of inputs to the `tofu` that started this process. `options`
@@ -340,7 +355,7 @@ impl KeyProviders<'_> {
         Ok(())
     }
 
-    /// Whether the caller's command is allowed without a warning, whatever backend it uses.
+    /// Whether the caller's command is allowed, whatever backend it uses.
     ///
     /// This is a shortcut for [`CommandCheck`], and must assume the worst wherever that uses the
     /// unit. It needs no `check_hidden`, because this process has the same environment as `tofu`.
@@ -355,24 +370,15 @@ impl KeyProviders<'_> {
 
         let mut doubts = Doubts::new(self, tofu.module);
         doubts.add_inputs(&comparison, tofu, addresses);
-        // The backend can decide whether the command writes or creates a state, so assume both.
-        let action = if caller.command.only_prints_state() {
-            Action::Opens
-        } else {
-            doubts.add_branch(self, addresses);
-            Action::Writes
-        };
-        let command = Command {
-            creates_missing_state: true,
-            ..action.into()
-        };
-        let case = Case::new(doubts, command).with_plan(|| proof::of_plan(self, tofu, addresses));
+        // The backend can decide whether a command writes or creates a state, so assume both.
+        let is_outdated = !caller.command.only_prints_state()
+            && branch::outdated(self, addresses, tofu.module).is_some();
 
-        // These stand for `add_unkept_key`, `plan_location::mismatch` and the check of a leftover
+        // These stand for `warn_about_unkept_key`, `plan_location::mismatch` and the check of a leftover
         // `TF_ENCRYPTION`, in that order.
         let needs_location = caller.command.writes_without_lock()
             || LocationRecord::of_plan(caller).is_some()
             || overridden::check(self).is_err();
-        case.is_clear() && !needs_location
+        doubts.is_empty() && !is_outdated && !needs_location
     }
 }

@@ -4,21 +4,17 @@
 //! `WORKSPACE/terraform.tfstate` in `workspace_dir`. A remote backend has no such files, but its
 //! module may still have backups from before it moved there.
 
-use std::fs::{self, File};
-use std::io::{self, Write};
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use keyhost_config::{lookup, workspace};
 use keyhost_secrets::file;
-use keyhost_secrets::message::message;
 
 use super::{Backend, STATE_FILE};
-use crate::error::{Result, failure};
 use crate::keys::envelope::{Contents, is_encrypted};
-use crate::keys::file::{Access, replace};
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::opentofu::state_resolution::unreadable::Unreadable;
-use crate::paths::{canonical, is_absent, shown};
+use crate::paths::{canonical, is_absent};
 
 /// The maximum size of a local state that keyhost examines, in bytes.
 pub(crate) const MAXIMUM_STATE_SIZE: usize = 64 << 20;
@@ -46,29 +42,6 @@ impl Backend {
     /// The metadata of a workspace's state as `tofu` stored it, if it is local and encrypted.
     pub(crate) fn local_metadata(&self, workspace: &str) -> Option<StoredMetadata> {
         envelope_metadata(&self.state_path(workspace)?)
-    }
-
-    /// Copies a workspace's local state to its backup file, before `tofu` rewrites it with a method
-    /// that keyhost has not tried. `tofu` truncates the state before it encrypts, and makes its own
-    /// backup only if the contents change, so a failing method would lose the state.
-    pub(crate) fn back_up_local_state(&self, workspace: &str) -> Result<()> {
-        let Some(state) = self.state_path(workspace) else {
-            return Ok(());
-        };
-        if !self.has_local_state(workspace) {
-            return Ok(());
-        }
-
-        let backup = state.with_added_extension("backup");
-        let content = |writer: &mut dyn Write| io::copy(&mut File::open(&state)?, writer).map(drop);
-        match replace(&backup, &content, Access::OwnerOnly) {
-            Ok(_) => Ok(()),
-            Err(error) => Err(failure(message!(
-                "failed to back up the state to {}",
-                shown(&backup),
-                cause = error
-            ))),
-        }
     }
 
     /// The default workspace and those that have a local directory.

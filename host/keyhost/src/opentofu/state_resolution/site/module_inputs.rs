@@ -9,12 +9,13 @@ use std::path::{Path, PathBuf};
 
 use keyhost_config::backend::BackendBlock;
 use keyhost_config::inputs::Inputs;
+use keyhost_config::origin::is_shared_file;
 use keyhost_config::source::Source;
 use keyhost_config::states::Declaration;
 use keyhost_config::syntax::Syntax;
 use keyhost_config::{Context, template};
 
-use crate::error::Result;
+use crate::error::{Result, failure};
 use crate::opentofu::state_resolution::backend::Backend;
 use crate::opentofu::state_resolution::command_line::CommandLine;
 
@@ -81,13 +82,36 @@ impl ModuleInputs<'_> {
             self.init.values("backend-config"),
             declared.backend_config.clone(),
         ];
+        // Reading a pipe would leave it empty for `tofu`, which would then use another location.
+        let has_pipe = |option| {
+            self.init
+                .values(option)
+                .iter()
+                .any(|value| self.is_pipe(value))
+        };
+        let unknown = || failure("keyhost cannot read a pipe among the arguments of `tofu init`");
+        if has_pipe("backend-config") {
+            return Err(unknown());
+        }
         let evaluated = block.evaluate(self.working, self.context, &inputs, &overrides.concat())?;
+        if has_pipe("var-file") && !evaluated.variables.is_empty() {
+            return Err(unknown());
+        }
+
         let backend = Backend {
             overridden: evaluated.overridden,
             by_workspace: evaluated.by_workspace,
             ..Backend::new(&kind, evaluated.settings, self.working)
         };
         Ok((backend, evaluated.variables))
+    }
+
+    /// Whether an argument of `tofu init` names a file that only `tofu` may read.
+    fn is_pipe(&self, argument: &str) -> bool {
+        // `NAME=VALUE` and a mistyped file do not exist. Nor need `tofu`'s descriptors in this process.
+        let path = self.working.join(argument);
+        !is_shared_file(&path)
+            && (path.exists() || path.starts_with("/dev/fd") || path.starts_with("/proc"))
     }
 
     /// The inputs for evaluating the `backend` block. A later source overrides an earlier one:
@@ -109,7 +133,9 @@ impl ModuleInputs<'_> {
 
         for option in self.init.options() {
             match option {
-                ("var-file", Some(file)) => add_file(self.working.join(file), &mut values),
+                ("var-file", Some(file)) if !self.is_pipe(file) => {
+                    add_file(self.working.join(file), &mut values)
+                }
                 ("var", Some(assignment)) => {
                     let (name, value) = assignment.split_once('=').unwrap_or_default();
                     values.push((name.to_owned(), value.to_owned()));

@@ -59,10 +59,7 @@ impl Retirement<'_> {
                 gaps: vec![Gap::new(&source, Sign::Overridden)],
                 failure: None,
             },
-            KeyFileUse::Own
-            | KeyFileUse::Inherited
-            | KeyFileUse::OnlyWithMigration
-            | KeyFileUse::NotForStates => {
+            KeyFileUse::Own | KeyFileUse::OnlyWithMigration | KeyFileUse::NotForStates => {
                 self.examine_module(inventory, entry.verdict, entry.gaps, &name)
             }
         };

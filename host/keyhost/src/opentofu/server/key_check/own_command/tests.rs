@@ -1,77 +1,70 @@
 //! Which rewrites keyhost refuses, given its doubts and what the state shows.
 
-use std::sync::Arc;
-
-use parking_lot::Mutex;
-
-use super::StoredMetadata;
-use crate::keys::callbacks::Callbacks;
-use crate::opentofu::server::key_check::verdict::tests::Verdict::{
-    self, Allowed, Refused, RefusedIfStrict, Warned,
-};
+use super::{Coverage, Rewrite, StoredMetadata};
+use crate::opentofu::server::key_check::verdict::tests::Verdict::{self, Allowed, Refused};
 use crate::opentofu::server::key_check::verdict::tests::{OPAQUE, PBKDF2, Setup};
+use Change::{FirstKey, OtherContext, SameKey};
 
 /// What a command of keyhost does to a state file.
 #[derive(Clone, Copy, Debug)]
-enum Rewrite {
+enum Change {
     FirstKey,
     SameKey,
     OtherContext,
 }
 
-/// The provider, the inputs, the variables that are not from `var_files`, the rewrite and the verdict.
+/// The provider, the inputs and the change. Then the verdicts for one file, and for one of several.
 #[rustfmt::skip]
-const FILES: [(&str, &str, &[&str], Rewrite, Verdict); 16] = [
-    (PBKDF2, "", &["env"], Rewrite::SameKey, Allowed),
-    (PBKDF2, "", &["env"], Rewrite::FirstKey, RefusedIfStrict),
-    (PBKDF2, "TF_VAR_env=prod", &["env"], Rewrite::OtherContext, RefusedIfStrict),
-    (PBKDF2, "KEYHOST_VAR_env=prod", &[], Rewrite::FirstKey, Allowed),
-    (PBKDF2, "tfvars=prod", &["env"], Rewrite::SameKey, Warned),
-    (PBKDF2, "tfvars=prod", &["env"], Rewrite::FirstKey, Refused),
-    (PBKDF2, "TF_CLI_ARGS_plan=-var=env=prod", &["env"], Rewrite::OtherContext, Refused),
-    (OPAQUE, "", &["env"], Rewrite::SameKey, RefusedIfStrict),
-    (OPAQUE, "", &["env"], Rewrite::FirstKey, RefusedIfStrict),
-    (OPAQUE, "TF_CLI_ARGS=-var=env=prod", &["env"], Rewrite::SameKey, RefusedIfStrict),
-    (OPAQUE, "KEYHOST_VAR_env=prod", &["env"], Rewrite::SameKey, Warned),
-    (OPAQUE, "TF_VAR_env=prod", &["env"], Rewrite::SameKey, Warned),
-    (OPAQUE, "TF_VAR_env=prod tfvars=prod", &["env"], Rewrite::SameKey, Warned),
-    (OPAQUE, "TF_VAR_env=dev tfvars=prod", &["env"], Rewrite::SameKey, RefusedIfStrict),
-    (OPAQUE, "KEYHOST_VAR_env=dev tfvars=prod", &["env"], Rewrite::SameKey, RefusedIfStrict),
-    (OPAQUE, "KEYHOST_VAR_env=prod", &[], Rewrite::SameKey, Allowed),
+const FILES: [(&str, &str, Change, [Verdict; 2]); 14] = [
+    (PBKDF2, "", SameKey, [Allowed, Allowed]),
+    (PBKDF2, "tfvars=prod", SameKey, [Allowed, Allowed]),
+    (PBKDF2, "TF_CLI_ARGS_plan=-var=env=prod", SameKey, [Allowed, Allowed]),
+    (PBKDF2, "", FirstKey, [Refused, Refused]),
+    (PBKDF2, "TF_VAR_env=prod", FirstKey, [Refused, Refused]),
+    (PBKDF2, "KEYHOST_VAR_env=prod", FirstKey, [Refused, Refused]),
+    (PBKDF2, "TF_VAR_env=prod", OtherContext, [Refused, Refused]),
+    (PBKDF2, "--var=prod", FirstKey, [Allowed, Refused]),
+    (PBKDF2, "--var=prod tfvars=dev", OtherContext, [Allowed, Refused]),
+    (PBKDF2, "--var=prod TF_VAR_env=dev", FirstKey, [Refused, Refused]),
+    (OPAQUE, "", SameKey, [Refused, Refused]),
+    (OPAQUE, "TF_VAR_env=prod", SameKey, [Refused, Refused]),
+    (OPAQUE, "--var=prod", SameKey, [Allowed, Refused]),
+    (OPAQUE, "--var=prod TF_CLI_ARGS=-var=env=dev", SameKey, [Refused, Refused]),
 ];
 
-#[derive(Default)]
-struct WarningCount(Mutex<usize>);
-
-impl Callbacks for WarningCount {
-    fn warn(&self, _: &str) {
-        *self.0.lock() += 1;
-    }
-}
-
 #[test]
-fn a_variable_never_silently_gives_a_file_another_key() {
+fn a_variable_gives_a_file_another_key_only_if_it_is_passed_for_that_file() {
     let [dev, prod] = ["dev", "prod"].map(|context| {
         let entry = format!(r#"{{"associated_data":"{context}"}}"#);
         StoredMetadata::from([("key_provider.openbao.main".to_owned(), entry)])
     });
 
-    for (provider, inputs, variables, rewrite, expected) in FILES {
-        let metadata = match rewrite {
-            Rewrite::FirstKey => None,
-            Rewrite::SameKey => Some((&prod, &prod)),
-            Rewrite::OtherContext => Some((&prod, &dev)),
+    for (provider, inputs, change, expected) in FILES {
+        let metadata = match change {
+            FirstKey => None,
+            SameKey => Some((&prod, &prod)),
+            OtherContext => Some((&prod, &dev)),
         };
+        let setup = Setup::new(provider, inputs);
 
-        let verdict = Verdict::of(|is_strict| {
-            let setup = Setup::new(provider, inputs, is_strict);
-            let warnings = Arc::new(WarningCount::default());
-            let providers = setup.providers().with_callbacks(warnings.clone());
-            let doubts =
-                providers.file_doubts(&setup.environment, setup.module(), variables, false);
-            providers.check_file(doubts, metadata)?;
-            Ok(*warnings.0.lock())
+        let verdicts = [false, true].map(|has_other_locations| {
+            let rewrite = Rewrite {
+                variables: &["env"],
+                coverage: Coverage {
+                    has_other_locations,
+                    has_other_workspaces: false,
+                },
+                workspace: None,
+            };
+            let providers = setup.providers();
+            Verdict::of(&providers.check_file(
+                &setup.environment,
+                setup.module(),
+                &rewrite,
+                false,
+                metadata,
+            ))
         });
-        assert_eq!(verdict, expected, "{inputs} {rewrite:?}, with {provider}");
+        assert_eq!(verdicts, expected, "{inputs} {change:?}, with {provider}");
     }
 }

@@ -7,13 +7,14 @@ use std::sync::Arc;
 use keyhost_config::target::TargetName;
 use tempfile::TempDir;
 
-use super::{Action, Case, Command, DoubtKind, Doubts, Proof, Result, verdict};
+use super::{Action, Doubts, Proof, judge};
+use crate::error::Result;
 use crate::keys::key_provider::selection::writer;
 use crate::opentofu::agent::difference::{Comparison, Tofu};
 use crate::opentofu::state_resolution::command_line::CommandLine;
 use crate::opentofu::state_resolution::environment::Environment;
 use crate::{Cache, Config, KeyProviders, NoLog};
-use Verdict::{Allowed, AllowedUnlessStrict, Refused, RefusedIfStrict, Warned};
+use Verdict::{Allowed, Refused};
 
 /// A state confirms this provider's key.
 pub(crate) const PBKDF2: &str =
@@ -28,23 +29,12 @@ const CONSTANT: &str = r#""external" "main" { command = ["false"] }"#;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Allowed,
-    Warned,
-    RefusedIfStrict,
-    AllowedUnlessStrict,
     Refused,
 }
 
 impl Verdict {
-    /// `write` is told whether `strict` is on, and returns the number of warnings.
-    pub(crate) fn of(write: impl Fn(bool) -> Result<usize>) -> Self {
-        match (write(false), write(true)) {
-            (Ok(0), Ok(0)) => Self::Allowed,
-            (Ok(1), Ok(1)) => Self::Warned,
-            (Ok(1), Err(_)) => Self::RefusedIfStrict,
-            (Ok(0), Err(_)) => Self::AllowedUnlessStrict,
-            (Err(_), Err(_)) => Self::Refused,
-            results => panic!("missing or repeated warnings: {results:?}"),
-        }
+    pub(crate) fn of(result: &Result<()>) -> Self {
+        if result.is_ok() { Allowed } else { Refused }
     }
 }
 
@@ -56,8 +46,9 @@ pub(crate) struct Setup {
 }
 
 impl Setup {
-    /// `inputs` has environment variables. Among them, `tfvars=VALUE` writes `terraform.tfvars`.
-    pub(crate) fn new(provider: &str, inputs: &str, is_strict: bool) -> Self {
+    /// `inputs` has environment variables. Among them, `tfvars=VALUE` writes `terraform.tfvars`,
+    /// and `--var=VALUE` stands for that option.
+    pub(crate) fn new(provider: &str, inputs: &str) -> Self {
         let environment: Environment = inputs
             .split_whitespace()
             .filter_map(|input| input.split_once('='))
@@ -76,7 +67,6 @@ impl Setup {
         let kind = provider.split('"').nth(1).expect("a type");
         let text = format!(
             r#"{variable}
-            strict = {is_strict}
             encryption {{
               key_provider {provider}
               method "aes_gcm" "main" {{ keys = key_provider.{kind}.main }}
@@ -85,7 +75,11 @@ impl Setup {
         );
         write("keyhost.hcl", &text);
 
-        let config = Config::load(&directory.path().join("keyhost.hcl"), &environment.inputs());
+        let mut inputs = environment.inputs();
+        if let Some(value) = environment.value("--var") {
+            inputs.values.push(("env".to_owned(), value.to_owned()));
+        }
+        let config = Config::load(&directory.path().join("keyhost.hcl"), &inputs);
         Self {
             directory,
             config: config.expect("a configuration"),
@@ -101,8 +95,7 @@ impl Setup {
         KeyProviders::new(&self.config, Cache::none(), Arc::new(NoLog))
     }
 
-    /// The case of a `tofu` command that writes.
-    fn case(&self, line: &str) -> Case {
+    fn doubts(&self, line: &str) -> Doubts {
         let words = line.split(' ').map(String::from).collect();
         let line = CommandLine::new(words, &self.environment);
         let providers = self.providers();
@@ -115,54 +108,60 @@ impl Setup {
             Tofu::typed(self.module(), &line),
             address.as_slice(),
         );
-        let command = Command {
-            only_edits: line.ignores_module_variables(),
-            ..Action::Writes.into()
-        };
-        Case::new(doubts, command)
+        doubts
     }
 }
 
-/// The provider, the inputs and the `tofu` command. Then the verdicts if the state has another key,
-/// if the write would change its readers, and if the key decrypts it.
+const CONTRADICTION: [Verdict; 3] = [Refused; 3];
+const UNKNOWN: [Verdict; 3] = [Refused, Refused, Allowed];
+const NO_DOUBT: [Verdict; 3] = [Allowed; 3];
+
+/// The provider, the inputs and the `tofu` command. Then the verdicts if there is no state, if the
+/// write would change its readers, and if the key decrypts it.
 #[rustfmt::skip]
-const TABLE: [(&str, &str, &str, [Verdict; 3]); 23] = [
-    (PBKDF2, "", "apply", [Allowed; 3]),
-    (PBKDF2, "TF_VAR_env=prod", "taint a.b", [Allowed; 3]),
-    (PBKDF2, "", "apply -var env=prod", [Refused, Refused, Warned]),
-    (PBKDF2, "tfvars=prod", "apply", [Refused, Refused, Warned]),
-    (PBKDF2, "TF_VAR_env=prod", "apply -var-file=/dev/stdin", [Refused, Refused, Warned]),
-    (PBKDF2, "KEYHOST_VAR_env=prod", "apply -var env=prod", [Allowed; 3]),
-    (PBKDF2, "KEYHOST_VAR_env=prod", "apply", [RefusedIfStrict; 3]),
-    (PBKDF2, "KEYHOST_VAR_env=prod", "taint a.b", [Allowed, AllowedUnlessStrict, Allowed]),
-    (PBKDF2, "KEYHOST_VAR_env=prod tfvars=dev", "taint a.b", [RefusedIfStrict, RefusedIfStrict, Allowed]),
-    (PBKDF2, "", "taint a.b", [RefusedIfStrict, Refused, Allowed]),
-    (PBKDF2, "", "state rm a.b", [RefusedIfStrict, Refused, Allowed]),
-    (PBKDF2, "", "apply saved.tfplan", [RefusedIfStrict, RefusedIfStrict, Allowed]),
-    (PBKDF2, "", "output", [Allowed; 3]),
-    (OPAQUE, "", "apply", [Allowed; 3]),
-    (OPAQUE, "TF_VAR_env=prod", "taint a.b", [Allowed; 3]),
-    (OPAQUE, "", "apply -var env=prod", [Refused, Refused, RefusedIfStrict]),
-    (OPAQUE, "TF_VAR_env=dev tfvars=prod", "apply", [Refused, Refused, RefusedIfStrict]),
-    (OPAQUE, "", "taint a.b", [RefusedIfStrict, Refused, RefusedIfStrict]),
-    (OPAQUE, "", "apply saved.tfplan", [RefusedIfStrict; 3]),
-    // In these three, tofu's value only may differ.
-    (OPAQUE, "TF_VAR_env=prod", "apply -var-file=/dev/stdin", [Refused, Refused, Warned]),
-    (OPAQUE, "TF_VAR_env=prod tfvars=dev", "taint a.b", [Refused, Refused, Warned]),
-    (OPAQUE, "KEYHOST_VAR_env=prod tfvars=dev", "taint a.b", [RefusedIfStrict, RefusedIfStrict, Warned]),
-    (CONSTANT, "", "apply -var env=prod", [Allowed; 3]),
+const TABLE: [(&str, &str, &str, [Verdict; 3]); 22] = [
+    (PBKDF2, "", "apply", NO_DOUBT),
+    (PBKDF2, "TF_VAR_env=prod", "taint a.b", NO_DOUBT),
+    (PBKDF2, "", "apply -var env=prod", CONTRADICTION),
+    (PBKDF2, "tfvars=prod", "apply", CONTRADICTION),
+    (PBKDF2, "TF_VAR_env=prod", "apply -var-file=/dev/stdin", UNKNOWN),
+    (PBKDF2, "TF_VAR_env=prod tfvars=dev", "apply saved.tfplan", UNKNOWN),
+    (PBKDF2, "KEYHOST_VAR_env=prod", "apply -var env=prod", NO_DOUBT),
+    (PBKDF2, "KEYHOST_VAR_env=prod", "apply", CONTRADICTION),
+    (PBKDF2, "KEYHOST_VAR_env=prod", "taint a.b", NO_DOUBT),
+    (PBKDF2, "KEYHOST_VAR_env=prod tfvars=dev", "taint a.b", UNKNOWN),
+    (PBKDF2, "", "taint a.b", UNKNOWN),
+    (PBKDF2, "", "state push file", UNKNOWN),
+    (PBKDF2, "", "apply saved.tfplan", UNKNOWN),
+    (PBKDF2, "", "workspace new prod", UNKNOWN),
+    (OPAQUE, "", "apply", NO_DOUBT),
+    (OPAQUE, "TF_VAR_env=prod", "taint a.b", NO_DOUBT),
+    (OPAQUE, "", "apply -var env=prod", CONTRADICTION),
+    (OPAQUE, "TF_VAR_env=dev tfvars=prod", "apply", CONTRADICTION),
+    (OPAQUE, "", "taint a.b", [Refused; 3]),
+    (OPAQUE, "", "apply saved.tfplan", [Refused; 3]),
+    (OPAQUE, "TF_VAR_env=prod", "apply -var-file=/dev/stdin", UNKNOWN),
+    (CONSTANT, "", "apply -var env=prod", NO_DOUBT),
 ];
+
+fn verdict(doubts: &Doubts, action: Action, state: Proof) -> Verdict {
+    Verdict::of(&judge(
+        doubts,
+        action,
+        || Proof::Absent.into(),
+        || state.into(),
+    ))
+}
 
 #[test]
 fn a_state_settles_only_the_doubts_that_it_can_answer() {
     for (provider, inputs, line, expected) in TABLE {
-        let decrypts = Proof::for_read(&Setup::new(provider, inputs, false).providers());
-        let verdicts = [Proof::Unreadable, Proof::OtherReaders, decrypts].map(|proof| {
-            Verdict::of(|is_strict| {
-                let case = Setup::new(provider, inputs, is_strict).case(line);
-                Ok(case.decide(|| proof.into())?.len())
-            })
-        });
+        let setup = Setup::new(provider, inputs);
+        let doubts = setup.doubts(line);
+        let decrypts = Proof::for_read(&setup.providers());
+
+        let verdicts = [Proof::Absent, Proof::OtherReaders, decrypts]
+            .map(|proof| verdict(&doubts, Action::Writes, proof));
         assert_eq!(verdicts, expected, "{inputs} tofu {line}, with {provider}");
     }
 }
@@ -170,44 +169,37 @@ fn a_state_settles_only_the_doubts_that_it_can_answer() {
 #[test]
 fn the_state_is_read_only_if_it_could_change_the_verdict() {
     for (inputs, line, plan, expected) in [
-        ("", "plan", Proof::Absent, false),
+        ("", "apply", Proof::Absent, false),
         ("KEYHOST_VAR_env=prod", "apply", Proof::Absent, false),
         ("KEYHOST_VAR_env=prod", "taint a.b", Proof::Absent, false),
         ("", "apply saved.tfplan", Proof::Confirms, false),
-        ("", "apply saved.tfplan", Proof::Recovered, true),
-        ("", "apply -var env=prod", Proof::Absent, true),
+        ("", "apply saved.tfplan", Proof::Unconfirmed, true),
+        ("", "apply -var env=prod", Proof::Absent, false),
     ] {
-        let case = Setup::new(PBKDF2, inputs, false).case(line);
+        let doubts = Setup::new(PBKDF2, inputs).doubts(line);
         let mut was_read = false;
         let prove = || {
             was_read = true;
             Proof::Confirms.into()
         };
 
-        case.with_plan(|| plan.into())
-            .decide(prove)
-            .expect("allowed");
+        drop(judge(&doubts, Action::Writes, || plan.into(), prove));
         assert_eq!(was_read, expected, "{inputs} tofu {line}, {plan:?}");
     }
 }
 
 #[test]
-fn opening_a_state_counts_as_a_write_only_if_that_creates_it() {
-    for kind in [DoubtKind::PassedOver, DoubtKind::ReplacedAttribute] {
-        for (creates_missing_state, state, expected) in [
-            (true, Proof::Absent, true),
-            (true, Proof::Unreadable, false),
-            (true, Proof::Confirms, false),
-            (false, Proof::Absent, false),
+fn opening_a_state_counts_as_a_write_only_if_that_may_create_it() {
+    for line in ["init", "init -var env=prod"] {
+        let doubts = Setup::new(PBKDF2, "").doubts(line);
+        for (state, expected) in [
+            (Proof::Absent, Refused),
+            (Proof::Unexamined, Refused),
+            (Proof::Unconfirmed, Allowed),
+            (Proof::Confirms, Allowed),
         ] {
-            let command = Command {
-                creates_missing_state,
-                ..Action::Opens.into()
-            };
-            let strict = verdict(kind, command, true, state, Proof::Absent);
-
-            let is_refused = matches!(strict, super::Verdict::Refuse(_));
-            assert_eq!(is_refused, expected, "{creates_missing_state}, {state:?}");
+            let found = verdict(&doubts, Action::CreatesIfMissing, state);
+            assert_eq!(found, expected, "tofu {line}, {state:?}");
         }
     }
 }
@@ -215,9 +207,9 @@ fn opening_a_state_counts_as_a_write_only_if_that_creates_it() {
 #[test]
 fn a_variable_that_the_module_does_not_declare_causes_no_doubt() {
     for provider in [PBKDF2, OPAQUE] {
-        let setup = Setup::new(provider, "", true);
+        let setup = Setup::new(provider, "");
         fs::write(setup.module().join("main.tf"), "").expect("written");
 
-        assert!(setup.case("taint a.b").is_clear(), "{provider}");
+        assert!(setup.doubts("taint a.b").is_empty(), "{provider}");
     }
 }

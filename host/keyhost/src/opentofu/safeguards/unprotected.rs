@@ -1,0 +1,147 @@
+//! Refuses a command whose unencrypted data would never reach keyhost.
+//!
+//! keyhost normally sees each state through a key request. In these cases there is none:
+//!
+//! - A module's own `encryption` block has no `default` for remote states, so `tofu` accepts a
+//!   planted, unencrypted one.
+//! - Terragrunt reads a dependency's outputs straight from the bucket, where anyone with write
+//!   access can add unencrypted ones. `keyhost exec` turns that off, but only for its own command.
+//! - `tofu init -backend=false` ignores the encryption settings, yet opens the saved backend.
+
+use std::path::Path;
+
+use keyhost_config::outline::{Outline, OwnMethod};
+use keyhost_config::target::TargetName;
+use keyhost_secrets::message::message;
+
+use crate::error::{Result, failure};
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::selection::writer;
+use crate::opentofu::agent::invocation::{Invocation, Mode};
+use crate::opentofu::agent::{Agent, NO_DIRECT_OUTPUTS};
+use crate::opentofu::state_resolution::ancestors::may_run_under;
+use crate::opentofu::state_resolution::backend::Backend;
+use crate::opentofu::state_resolution::command_line::CommandLine;
+use crate::opentofu::state_resolution::download::Download;
+use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::standalone::is_terragrunt_unit;
+use crate::opentofu::state_resolution::survey::Survey;
+use crate::paths::canonical;
+
+impl Invocation {
+    /// Call this before `keyhost exec` starts the command.
+    ///
+    /// # Errors
+    /// If it is a `tofu` that would write an unencrypted state, or apply unauthenticated outputs.
+    #[doc(hidden)]
+    pub fn check_unprotected(&self, agent: &Agent) -> Result<()> {
+        if writer(self.session(agent)?.providers(), &TargetName::State).is_none() {
+            return Ok(());
+        }
+
+        let module = canonical(&self.directory);
+        match self.mode {
+            Mode::ReadWrite => {
+                check_dependency_outputs(&module, &self.command, agent.environment())
+            }
+            Mode::Stateless => {
+                check_init_without_backend(&module, &self.command, agent.environment())
+            }
+            Mode::ReadOnly | Mode::Terraform | Mode::Wrapper => Ok(()),
+        }
+    }
+}
+
+impl KeyProviders<'_> {
+    /// Call this when a module's own `encryption` block requests the state's new key.
+    ///
+    /// # Errors
+    /// If the `tofu` that started this process would store data that anyone could have forged.
+    #[doc(hidden)]
+    pub fn check_block_for_tofu(&self) -> Result<()> {
+        let environment = Environment::current();
+        let command = CommandLine::of_tofu(&environment);
+        if command.arguments().is_empty() || !uses_other_states(&command) {
+            return Ok(());
+        }
+
+        let module = canonical(Path::new(""));
+        check_dependency_outputs(&module, &command, &environment)?;
+        check_remote_default(self, &module, &environment)
+    }
+}
+
+/// Whether the command may put the outputs of other states into its own state or plan.
+fn uses_other_states(command: &CommandLine) -> bool {
+    let readings = command.readings();
+    readings
+        .iter()
+        .any(|reading| reading.stores_data() && !reading.ignores_module_variables())
+}
+
+fn check_remote_default(
+    providers: &KeyProviders<'_>,
+    module: &Path,
+    environment: &Environment,
+) -> Result<()> {
+    let default = TargetName::Remote(String::new());
+    if providers.decide(&default)?.accepts_plaintext()
+        || Survey::of_module(module, environment).sources.is_empty()
+    {
+        return Ok(());
+    }
+
+    let outline = Outline::read(module, &environment.inputs());
+    let methods = outline.methods_of(&default);
+    if methods.is_some_and(|methods| !methods.contains(&OwnMethod::Unencrypted)) {
+        return Ok(());
+    }
+
+    Err(failure(message!(
+        "the module's `encryption` settings would accept an unencrypted remote state",
+        cause = "anyone who can write to that state's backend could forge its outputs",
+        help = "regenerate the `encryption` block with `keyhost init --print hcl`"
+    )))
+}
+
+fn check_dependency_outputs(
+    module: &Path,
+    command: &CommandLine,
+    environment: &Environment,
+) -> Result<()> {
+    let is_unit = is_terragrunt_unit(module) || Download::containing(module).is_some();
+    let is_turned_off = matches!(environment.value(NO_DIRECT_OUTPUTS), Some("true" | "1"));
+    if !is_unit || is_turned_off || !uses_other_states(command) || !may_run_under("terragrunt") {
+        return Ok(());
+    }
+
+    Err(failure(message!(
+        "Terragrunt may have read the outputs of dependencies without decrypting their states",
+        cause = "anyone who can write to their bucket could have added unencrypted outputs",
+        help = "set {NO_DIRECT_OUTPUTS}=true for Terragrunt"
+    )))
+}
+
+/// Any other workspace has been opened before: `tofu workspace` has selected it, or it is the
+/// default, which `init` opens.
+fn check_init_without_backend(
+    module: &Path,
+    command: &CommandLine,
+    environment: &Environment,
+) -> Result<()> {
+    let Some(workspace) = environment.value("TF_WORKSPACE") else {
+        return Ok(());
+    };
+    if command.words().first() != Some(&"init") || command.asks_for_help() {
+        return Ok(());
+    }
+
+    let saved = Backend::saved(module, &environment.data_directory(module));
+    if !saved.is_some_and(|backend| backend.creates_on_opening(workspace)) {
+        return Ok(());
+    }
+    Err(failure(message!(
+        "`tofu init -backend=false` would give a new workspace an unencrypted state",
+        help = "unset TF_WORKSPACE for this command"
+    )))
+}
