@@ -1,5 +1,5 @@
-//! Runs the compliance suite on conforming guests, and on faulty guests that each fail exactly one
-//! check.
+//! Runs the compliance suite on conforming guests, and on faulty guests that each have one
+//! fault.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -56,8 +56,8 @@ const SAMPLE: &str = "tests/data/sample.compliance.toml";
 const SAMPLE_HELPER: &str = "tests/data/sample_helper.compliance.toml";
 const SAMPLE_EPHEMERAL: &str = "tests/data/sample_ephemeral.compliance.toml";
 
-/// A guest, an optional `(from, to)` replacement in its case file, and the ID of the only check
-/// that it fails. The ID is empty if the guest passes every check.
+/// A guest, an optional `(from, to)` replacement in its case file, and the IDs of the checks
+/// that it fails, separated by spaces.
 type Row = (
     &'static str,
     Option<(&'static str, &'static str)>,
@@ -71,8 +71,7 @@ const SHORT_HCL: &str = "name = \"short key\"\ntext = 'key_provider \"sample\" \
 const INVALID_HCL: &str =
     "[[hcl]]\nname = \"no key\"\ntext = 'key_provider \"sample\" \"foo\" {}'\nvalid = false\n";
 const ABSENT: &str = "[[metadata]]\nname = \"not present\"\nattributes = { key = \"correct horse battery staple\" }\n";
-const PROVIDE: &str =
-    "[provide]\nattributes = { key = \"correct horse battery staple\" }\nkey_length = 32\n";
+const PROVIDE: &str = "[provide]\nattributes = { key = \"correct horse battery staple\" }\nkey_length = 32\n\n[[example]]\nattributes = { size = 64 }\nderives = [{ function = \"pbkdf2\", length = 64 }]\n";
 
 const ROWS: [Row; 34] = [
     ("silent_descriptor", None, "descriptor/answers"),
@@ -91,8 +90,12 @@ const ROWS: [Row; 34] = [
         )),
         "parsing/json",
     ),
-    ("reference_as_text", None, "parsing/references"),
-    ("refuses_valid", None, "build/valid"),
+    (
+        "reference_as_text",
+        None,
+        "parsing/references examples/attributes",
+    ),
+    ("refuses_valid", None, "build/valid examples/results"),
     ("accepts_invalid", None, "build/invalid"),
     (
         "no_fault",
@@ -110,12 +113,12 @@ const ROWS: [Row; 34] = [
     (
         "other_decryption_key",
         Some(("\ndecryption_key = ", "\n# key = ")),
-        "provide/round-trip",
+        "provide/round-trip completeness/known-key",
     ),
     (
         "short_key",
         Some(("\ndecryption_key = ", "\n# key = ")),
-        "provide/key-length",
+        "provide/key-length completeness/known-key examples/results",
     ),
     (
         "no_fault",
@@ -128,7 +131,7 @@ const ROWS: [Row; 34] = [
     (
         "few_iterations",
         Some(("\ndecryption_key = ", "\n# key = ")),
-        "provide/may-encrypt",
+        "provide/may-encrypt completeness/known-key",
     ),
     ("constant_salt", None, "provide/may-encrypt"),
     (
@@ -240,13 +243,12 @@ const EPHEMERAL_ROWS: [Row; 15] = [
 #[test]
 fn every_check_that_a_guest_can_fail_has_a_guest_that_fails_it() {
     // The failures of these checks are tested in `transcripts/compliance/compliance.md`.
-    let elsewhere = [
-        "completeness/case-file",
-        "completeness/known-key",
-        "completeness/valid-metadata",
-    ];
+    let elsewhere = ["completeness/case-file", "completeness/valid-metadata"];
     let rows = ROWS.iter().chain(&HELPER_ROWS).chain(&EPHEMERAL_ROWS);
-    let failed: BTreeSet<_> = rows.map(|(_, _, id)| *id).chain(elsewhere).collect();
+    let failed: BTreeSet<_> = rows
+        .flat_map(|(_, _, ids)| ids.split_whitespace())
+        .chain(elsewhere)
+        .collect();
     let transcripts = [
         include_str!("../transcripts/compliance/kms-compliance.md"),
         include_str!("../transcripts/compliance/compliance-generated.md"),
@@ -307,7 +309,7 @@ fn each_faulty_guest_fails_only_its_expected_check() {
         .map(|row| (SAMPLE, row))
         .chain(HELPER_ROWS.iter().map(|row| (SAMPLE_HELPER, row)))
         .chain(EPHEMERAL_ROWS.iter().map(|row| (SAMPLE_EPHEMERAL, row)));
-    for (number, (cases, (name, edit, check))) in rows.enumerate() {
+    for (number, (cases, (name, edit, checks))) in rows.enumerate() {
         let mut cases = fs::read_to_string(manifest(cases)).expect("cases");
         if let Some((from, to)) = edit {
             assert!(cases.contains(from), "{from}");
@@ -316,10 +318,9 @@ fn each_faulty_guest_fails_only_its_expected_check() {
         let component = directory.path().join(format!("{name}-{number}.wasm"));
         fs::copy(built_guest(&format!("faulty/{name}")), &component).expect("copy");
         fs::write(component.with_extension("compliance.toml"), cases).expect("write");
-        let checks = [*check].into_iter().filter(|check| !check.is_empty());
         expected.insert(
             component.display().to_string(),
-            checks.map(str::to_owned).collect(),
+            checks.split_whitespace().map(str::to_owned).collect(),
         );
     }
     let mut arguments: Vec<_> = expected.keys().map(String::as_str).collect();

@@ -200,7 +200,9 @@ fn requests_after_the_32nd_fail_with_one_warning() {
     let fixture = Fixture::with(RESPONSE, 40);
 
     assert!(!is_answered(&fixture.load(fixture.host())));
-    assert_eq!(fixture.log(), ["more than 32 requests in one call"]);
+    let mut expected = vec!["more than 32 requests in one call".to_owned()];
+    expected.resize(33, format!("GET http://{}/: 204", fixture.host()));
+    assert_eq!(fixture.log(), expected);
     assert_eq!(fixture.connections(), 32);
 }
 
@@ -271,7 +273,11 @@ fn a_credential_is_redacted_once_it_has_been_sent() {
     let error = error_of_provide(&component, None);
 
     assert_eq!(error, "the token is [redacted]");
-    assert_eq!(fixture.log(), [format!("the token is {TOKEN}"), error]);
+    let request = format!("GET http://{}/: 204", fixture.host());
+    assert_eq!(
+        fixture.log(),
+        [format!("the token is {TOKEN}"), error, request]
+    );
     assert_eq!(fixture.connections(), 1);
 }
 
