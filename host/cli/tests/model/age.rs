@@ -10,7 +10,7 @@ use crate::{coverage, describe, generate, plan, world};
 
 pub(crate) const AGE: Suite<Case, Stage, Action> = Suite {
     name: "age",
-    cases: || generate::case().boxed(),
+    cases: || generate::case_with_mistakes().boxed(),
     plan: plan::plan,
     action: |stage| &stage.action,
     situations: coverage::situations,

@@ -52,6 +52,8 @@ pub(crate) enum Selector {
     Fixed,
     Variable,
     Workspace,
+    /// The file that `Variable` selected, without the variable. No case starts with it.
+    Literal,
 }
 
 /// How commands set `var.env`, which selects the recipients file under [`Selector::Variable`].
@@ -139,6 +141,11 @@ pub(crate) enum Step {
     /// Creates a `keyhost.hcl` in one of the `ZONES` whose modules have used the root configuration
     /// so far.
     Nest,
+    /// Like `Nest`, but on the default branch. The checkout applies before and after it merges.
+    NestOnDefaultBranch,
+    /// Applies a module of a nested configuration while `KEYHOST_CONFIG` names the root's, and then
+    /// without that variable.
+    NameRootConfig,
     FreshClone,
 }
 
@@ -189,6 +196,22 @@ pub(crate) enum Edit {
     Change,
 }
 
+impl Apply {
+    pub(crate) fn simplest(slot: usize) -> Self {
+        Self {
+            slot,
+            environment: 0,
+            workspace: 0,
+            selects: false,
+            start: Start::InModule,
+            plain: false,
+            all: false,
+            download: Download::Unset,
+            edit: None,
+        }
+    }
+}
+
 impl Repository {
     /// The index of the module in `slot`, or of the first module if that slot is empty.
     pub(crate) fn module_in(&self, slot: usize) -> usize {
@@ -208,6 +231,11 @@ impl Repository {
 
     pub(crate) fn config_of(&self, module: usize) -> &Config {
         &self.configs[self.zone_of(module)]
+    }
+
+    /// The value of `var.env` in every command.
+    pub(crate) fn env(&self) -> &'static str {
+        ENVIRONMENTS[usize::from(self.input != Input::Default)]
     }
 
     /// Whether the zone's configuration declares `var.env`, and commands override its default.

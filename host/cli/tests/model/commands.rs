@@ -52,17 +52,34 @@ pub(crate) fn status(repository: &Repository, directory: Download) -> String {
 pub(crate) fn rekey(repository: &Repository, rekey: Rekey) -> String {
     let download = download(rekey.download);
     let keyhost = keyhost_for_all(repository);
-    let exec = if rekey.in_exec {
-        " exec -- keyhost"
-    } else {
-        ""
+    let mut command = match rekey.only {
+        // This starts in the module, because the root configuration may not accept `--var`.
+        Some(id) => format!(
+            "cd {} && {download}keyhost rekey --var env={} --workspace {} .",
+            repository.modules[id.module].directory(),
+            repository.env(),
+            WORKSPACES[id.workspace]
+        ),
+        None if rekey.in_exec => format!("{download}{keyhost} exec -- keyhost rekey"),
+        None => format!("{download}{keyhost} rekey"),
     };
-    let option = if rekey.migrates {
-        " --migrate-from parent"
-    } else {
-        ""
-    };
-    format!("{download}{keyhost}{exec} rekey{option}")
+
+    if rekey.migrates {
+        command += " --migrate-from parent";
+    }
+    if rekey.allows_new_readers {
+        command += " --allow-new-readers";
+    }
+    command
+}
+
+pub(crate) fn initialize(repository: &Repository, unit: usize, directory: Download) -> String {
+    format!(
+        "cd {} && {}{}keyhost exec -- terragrunt run -- init",
+        repository.modules[unit].directory(),
+        download(directory),
+        variable(repository)
+    )
 }
 
 /// Writes the output of `init --print FORM` to a file of the module.
@@ -133,6 +150,9 @@ pub(crate) fn apply(model: &Model, launch: &Launch) -> Vec<String> {
         *command = wrap(repository, launch, "", command);
     }
     variables += &workspace;
+    if launch.names_root_config {
+        variables += "KEYHOST_CONFIG=$CHECKOUT/keyhost.hcl ";
+    }
     commands.push(wrap(repository, launch, &variables, &apply));
     commands
 }
@@ -207,7 +227,11 @@ fn wrap(repository: &Repository, launch: &Launch, variables: &str, command: &str
         );
     }
     let in_root = keyhost(repository, &[ROOT, zone]);
-    let in_module = keyhost(repository, &[zone]);
+    let in_module = if launch.names_root_config {
+        in_root.clone()
+    } else {
+        keyhost(repository, &[zone])
+    };
     let nested = |inner: &str| {
         let script = shell_word(&format!("cd {directory} && {inner} exec -- {command}"));
         format!("{variables}{in_root} exec -- sh -c {script}")

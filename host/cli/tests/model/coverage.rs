@@ -4,6 +4,7 @@
 use crate::case::{Download, Edit, Form, Kind, ROOT, Start};
 use crate::model::{Model, Refusal};
 use crate::plan::{Action, Launch, Rekey, Stage};
+use crate::refusal::Cause;
 use crate::runner::Situations;
 
 pub(crate) const DOWNLOAD_NESTED: &str =
@@ -15,8 +16,12 @@ pub(crate) const TOUCH_WITH_INPUT: &str =
     "apply: touch during exec, readers depend on its variable";
 pub(crate) const CHANGE_REFUSED: &str = "apply: refused, change during exec";
 pub(crate) const PARENT_KEY_REFUSED: &str = "apply: refused, parent's key";
-pub(crate) const CHANGE_PARENT_KEY: &str =
-    "apply: refused, parent's key after a change during exec";
+pub(crate) const UNKNOWN_DEPENDENCY: &str = "apply: refused, unidentified dependency";
+pub(crate) const READER_CHANGE: &str = "apply: refused, other readers";
+pub(crate) const READER_CHANGE_WITHOUT_AGENT: &str =
+    "apply: refused, other readers, without the agent";
+pub(crate) const PASSED_OVER: &str = "apply: refused, leftover KEYHOST_CONFIG";
+pub(crate) const OLD_BRANCH: &str = "apply: refused, nearer file on the default branch";
 pub(crate) const PLAIN: &str = "apply: committed block";
 pub(crate) const WORKSPACE_READERS: &str = "apply: readers of a second workspace";
 pub(crate) const UNKNOWN_BESIDE_UNIT: &str = "status: fails only for a state unknown beside a unit";
@@ -27,14 +32,22 @@ pub(crate) const DECLARED_BY_WORKSPACE: &str = "status: state in a declared loca
 pub(crate) const WILDCARD: &str = "status: wildcard beside the default workspace's state";
 pub(crate) const REKEY_DECLARED: &str = "rekey: stale state of a declared environment";
 pub(crate) const REKEY_BLOCK: &str = "rekey: state with a committed block";
-pub(crate) const REKEY_PARENT_KEY: &str = "rekey: state with the parent's key";
+pub(crate) const REKEY_PARENT_KEY: &str = "rekey: refused, parent's key";
+pub(crate) const NEW_READER: &str = "rekey: refused, new reader";
+pub(crate) const SINGLE_STATE: &str = "rekey: one state, with --var";
 pub(crate) const MIGRATION: &str = "rekey: --migrate-from parent";
 
 pub(crate) fn situations(stages: &[Stage]) -> Situations {
     let mut found = Situations::new();
     for (before, Stage { action, model }) in stages.iter().zip(&stages[1..]) {
+        found.extend(
+            refusals(action, model)
+                .into_iter()
+                .filter_map(Cause::situation),
+        );
+
         let conditions = match action {
-            Action::Apply(launch) => apply(&before.model, model, launch),
+            Action::Apply(launch) => apply(model, launch),
             Action::Rekey(options) => rekey(&before.model, *options),
             Action::Status(_) => status(model, before.action == Action::FreshClone),
             _ => Vec::new(),
@@ -48,15 +61,38 @@ pub(crate) fn situations(stages: &[Stage]) -> Situations {
     found
 }
 
+fn refusals(action: &Action, model: &Model) -> Vec<Refusal> {
+    match action {
+        Action::Apply(launch) => Vec::from_iter(launch.refusal),
+        Action::Rekey(rekey) => {
+            Vec::from_iter(rekey.refused(model).into_iter().map(|(_, cause)| cause))
+        }
+        _ => Vec::new(),
+    }
+}
+
 type Conditions = Vec<(&'static str, bool)>;
 
-fn apply(before: &Model, model: &Model, launch: &Launch) -> Conditions {
-    match launch.refusal {
-        Some(Refusal::ChangedConfiguration) => return vec![(CHANGE_REFUSED, true)],
-        Some(Refusal::ParentKeyAfterChange) => return vec![(CHANGE_PARENT_KEY, true)],
-        Some(Refusal::ParentKey) => return vec![(PARENT_KEY_REFUSED, true)],
-        _ => {}
+fn apply(model: &Model, launch: &Launch) -> Conditions {
+    if let Some(refusal) = launch.refusal {
+        let bypasses_agent = launch.plain || launch.edit == Some(Edit::Change);
+        return vec![
+            (CHANGE_REFUSED, refusal == Refusal::ChangedConfiguration),
+            (PARENT_KEY_REFUSED, refusal == Refusal::ParentKey),
+            (UNKNOWN_DEPENDENCY, refusal == Refusal::UnknownDependency),
+            (
+                READER_CHANGE,
+                refusal == Refusal::ReaderChange && !bypasses_agent,
+            ),
+            (
+                READER_CHANGE_WITHOUT_AGENT,
+                refusal == Refusal::ReaderChange && bypasses_agent,
+            ),
+            (PASSED_OVER, refusal == Refusal::PassedOver),
+            (OLD_BRANCH, refusal == Refusal::OldBranch),
+        ];
     }
+
     let repository = &model.repository;
     let id = launch.state;
     let start = launch.start;
@@ -112,11 +148,6 @@ fn apply(before: &Model, model: &Model, launch: &Launch) -> Conditions {
         ),
         ("apply: Terragrunt stack", module.kind == Kind::Stack),
         ("apply: Terragrunt run --all", launch.all),
-        ("apply: stale state", before.is_stale(id)),
-        (
-            "apply: state with the parent's key",
-            before.has_parent_key(id),
-        ),
     ]
 }
 
@@ -129,7 +160,8 @@ fn rekey(before: &Model, options: Rekey) -> Conditions {
             .repository
             .takes_input(before.repository.zone_of(module))
     };
-    let moves = |id| before.has_parent_key(id) && !before.needs_migration(id);
+    let refused = options.refused(before);
+    let refuses = |cause| refused.iter().any(|(_, other)| *other == cause);
     vec![
         (
             REKEY_DECLARED,
@@ -147,7 +179,13 @@ fn rekey(before: &Model, options: Rekey) -> Conditions {
             "rekey: stale state in a clone",
             !stale.is_empty() && before.clones > 0,
         ),
-        (REKEY_PARENT_KEY, covered.iter().any(|id| moves(*id))),
+        (REKEY_PARENT_KEY, refuses(Refusal::ParentKey)),
+        (NEW_READER, refuses(Refusal::NewReader)),
+        (
+            "rekey: refused, a variable selects another key",
+            refuses(Refusal::UnconfirmedVariable),
+        ),
+        (SINGLE_STATE, options.only.is_some()),
         ("rekey: unknown directory", !before.unknown().is_empty()),
         (
             "rekey: inside exec, inherits the variable",

@@ -24,6 +24,7 @@ pub(crate) fn repository(initial: &Repository, last: &Repository) -> Vec<String>
             Selector::Fixed => "one recipients file",
             Selector::Variable => "a recipients file per var.env (default dev)",
             Selector::Workspace => "a recipients file per workspace",
+            Selector::Literal => "a recipients file per var.env, until a literal replaces that",
         };
         let mut line = format!(
             "{}: age.{}, {list}",

@@ -1,11 +1,14 @@
 //! The ways in which keyhost can differ from the model.
 
+use crate::rules::Rule;
 use crate::transcript::Transcript;
 
 const OUTPUT_LINES: usize = 40;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Violation {
+    /// A command broke one of the four rules.
+    Broken(Rule),
     /// A state has the wrong readers: they depend on how `tofu` was started (invariant 1 in
     /// `main.rs`), or `rekey` missed the state.
     WrongReaders,
@@ -83,11 +86,11 @@ impl<Stage> Counterexample<Stage> {
 
 /// Returns a [`Failure`] unless the condition holds.
 macro_rules! ensure {
-    ($condition:expr, $violation:ident, $($message:tt)+) => {
+    ($condition:expr, $violation:ident $(($rule:expr))?, $($message:tt)+) => {
         let holds: bool = $condition;
         if !holds {
             return Err($crate::failure::Failure {
-                violation: $crate::failure::Violation::$violation,
+                violation: $crate::failure::Violation::$violation $(($rule))?,
                 message: format!($($message)+),
             });
         }

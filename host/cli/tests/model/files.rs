@@ -104,6 +104,7 @@ fn config(repository: &Repository, zone: usize, backend: &Path, identities: &Ide
         Selector::Fixed => ("", "team"),
         Selector::Variable => ("variable \"env\" { default = \"dev\" }\n", "${var.env}"),
         Selector::Workspace => ("", "${terraform.workspace}"),
+        Selector::Literal => ("", repository.env()),
     };
     let mut recipients = format!("recipients_file = \"readers/{list}.txt\"");
     if config.auditor {

@@ -21,7 +21,7 @@ const STEPS: [f64; 7] = [1.0, 1.0, 0.5, 0.5, 1.0, 1.0, 0.5];
 /// commands on the result.
 const EARLY_STEPS: usize = 3;
 
-pub(crate) fn case() -> impl Strategy<Value = Case> {
+fn case() -> impl Strategy<Value = Case> {
     // proptest shrinks a tuple from left to right. The masks come first, because removing a step or
     // module simplifies a case the most.
     let masks = (
@@ -48,6 +48,22 @@ pub(crate) fn case() -> impl Strategy<Value = Case> {
             }
         },
     )
+}
+
+/// A case whose operator may also work on an old branch, or with a leftover variable.
+pub(crate) fn case_with_mistakes() -> impl Strategy<Value = Case> {
+    let mistakes = [0.6, 0.4].map(weighted);
+
+    (case(), mistakes).prop_map(|(mut case, [has_old_branch, has_leftover])| {
+        for step in &mut case.steps {
+            if has_old_branch && matches!(step, Step::Nest) {
+                *step = Step::NestOnDefaultBranch;
+            }
+        }
+        case.steps
+            .extend(has_leftover.then_some(Step::NameRootConfig));
+        case
+    })
 }
 
 /// A case without Terragrunt, in which each module has one of the unusual [`Form`]s.

@@ -1,7 +1,8 @@
 //! A model-based test of who can read each state.
 //!
 //! A seed generates a repository and a sequence of steps, which run with the real `tofu` and
-//! Terragrunt. After each step, the test decrypts the states without keyhost and checks that:
+//! Terragrunt. After each step, the test decrypts the states without keyhost. It checks the four
+//! [`rules`], and these invariants:
 //!
 //! 1. The readers of a state do not depend on how `tofu` was started.
 //! 2. If `status --check` passes, every listed state has exactly the configured readers, and every
@@ -34,6 +35,7 @@ mod model;
 mod plan;
 mod refusal;
 mod rewrite;
+mod rules;
 mod runner;
 mod sandbox;
 mod sources;
@@ -42,8 +44,20 @@ mod transcript;
 mod world;
 
 use crate::age::{AGE, BACKENDS};
+use crate::rules::Rule;
 use crate::sources::SOURCES;
-use crate::team::TEAM;
+use crate::team::{BRANCHES, TEAM};
+
+#[test]
+fn the_generated_sequences_need_each_rule() {
+    use Rule::{CurrentCheckout, OnlyRekey, OwnMethods, SureOfKey};
+
+    AGE.assert_reaches(&[OwnMethods, OnlyRekey, SureOfKey, CurrentCheckout]);
+    BACKENDS.assert_reaches(&[OwnMethods, OnlyRekey, SureOfKey]);
+    TEAM.assert_reaches(&[OwnMethods]);
+    BRANCHES.assert_reaches(&[OnlyRekey, CurrentCheckout]);
+    SOURCES.assert_reaches(&[OwnMethods]);
+}
 
 #[test]
 #[ignore = "takes hours: `make sequences`"]
@@ -61,6 +75,12 @@ fn generated_backend_sequences_satisfy_the_invariants() {
 #[ignore = "takes hours: `make sequences`"]
 fn generated_team_sequences_satisfy_the_invariants() {
     TEAM.run_generated();
+}
+
+#[test]
+#[ignore = "takes hours: `make sequences`"]
+fn generated_branch_sequences_satisfy_the_invariants() {
+    BRANCHES.run_generated();
 }
 
 #[test]
@@ -88,6 +108,7 @@ fn the_download_directory_does_not_change_the_readers() {
         (2, coverage::DOWNLOAD_DECOY),
         (12, coverage::DOWNLOAD_NESTED),
         (17, coverage::DOWNLOAD_DEPENDENCY),
+        (17, coverage::UNKNOWN_DEPENDENCY),
     ]);
 }
 
@@ -98,7 +119,6 @@ fn exec_never_drops_its_variables_when_the_configuration_is_edited() {
         (4, coverage::TOUCH_WITH_INPUT),
         (7, coverage::CHANGE_REFUSED),
         (9, coverage::TOUCH_WITH_INPUT),
-        (615, coverage::CHANGE_PARENT_KEY),
     ]);
 }
 
@@ -140,5 +160,25 @@ fn states_move_to_a_new_nested_configuration() {
         (24, coverage::REKEY_PARENT_KEY),
         (38, coverage::PARENT_KEY_REFUSED),
         (38, coverage::MIGRATION),
+    ]);
+}
+
+#[test]
+#[ignore = "runs a model: `make test-all`"]
+fn only_a_confirmed_rekey_changes_the_readers() {
+    AGE.run_fixed(&[
+        (15, coverage::READER_CHANGE_WITHOUT_AGENT),
+        (171, coverage::NEW_READER),
+        (171, coverage::READER_CHANGE),
+    ]);
+}
+
+#[test]
+#[ignore = "runs a model: `make test-all`"]
+fn a_key_in_doubt_is_refused_until_the_advice_is_followed() {
+    AGE.run_fixed(&[
+        (180, coverage::OLD_BRANCH),
+        (180, coverage::PASSED_OVER),
+        (180, coverage::SINGLE_STATE),
     ]);
 }

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::case::{ENVIRONMENTS, Form, Input, Kind, Repository, Selector, WORKSPACES};
+use crate::case::{ENVIRONMENTS, Form, Kind, Repository, Selector, WORKSPACES};
 use crate::refusal::Cause;
+use crate::rules::Rule;
 
 /// The person who runs every command, and is therefore in every recipients file.
 pub(crate) const OPERATOR: &str = "operator";
@@ -40,10 +41,20 @@ pub(crate) enum Refusal {
     /// The configuration changed during `exec`. The new contents must not receive the variables
     /// that `exec` was started with.
     ChangedConfiguration,
-    /// The configuration changed during `exec`, and only the agent tries a parent's key.
-    ParentKeyAfterChange,
-    /// An `enforced` configuration does not accept the key of its parent configuration.
+    /// A state still has the key of the parent configuration.
     ParentKey,
+    /// Terragrunt does not name a dependency, which could have any of several configurations.
+    UnknownDependency,
+    /// An apply would give a state other readers.
+    ReaderChange,
+    /// For `rekey`: a state would gain a reader, and nobody has confirmed that.
+    NewReader,
+    /// `KEYHOST_CONFIG` names another file than the module's own.
+    PassedOver,
+    /// For `rekey`: a variable selects another key than the state has.
+    UnconfirmedVariable,
+    /// The default branch has given the module a configuration that the checkout lacks.
+    OldBranch,
     /// For `status`: a state has other readers than its configuration.
     Stale,
     /// For `status` and `rekey`: the states of a module cannot be located.
@@ -58,8 +69,13 @@ impl Cause for Refusal {
     fn phrases(self) -> &'static [&'static str] {
         match self {
             Self::ChangedConfiguration => &["changed after `keyhost exec` started"],
-            Self::ParentKeyAfterChange => &["missing metadata"],
-            Self::ParentKey => &["the state is enforced, so no parent's key was tried"],
+            Self::ParentKey => &["--migrate-from parent"],
+            Self::UnknownDependency => &["cannot tell which keyhost.hcl applies to a dependency"],
+            Self::ReaderChange => &["refusing to change who can read the state"],
+            Self::NewReader => &["--allow-new-readers"],
+            Self::PassedOver => &["does not use"],
+            Self::UnconfirmedVariable => &["another environment's key"],
+            Self::OldBranch => &["git merge origin/HEAD"],
             Self::Stale => &[
                 "can read it, but is not configured",
                 "is configured, but cannot read it",
@@ -67,6 +83,18 @@ impl Cause for Refusal {
             Self::UnknownLocation => &["cannot tell where the module's states are"],
             Self::UndeclaredLocation => &["has a location that is not declared"],
             Self::Wildcard => &["is a pattern only in a file name"],
+        }
+    }
+
+    fn rule(self) -> Option<Rule> {
+        match self {
+            Self::ParentKey | Self::UnknownDependency => Some(Rule::OwnMethods),
+            Self::ReaderChange | Self::NewReader => Some(Rule::OnlyRekey),
+            Self::ChangedConfiguration | Self::PassedOver | Self::UnconfirmedVariable => {
+                Some(Rule::SureOfKey)
+            }
+            Self::OldBranch => Some(Rule::CurrentCheckout),
+            Self::Stale | Self::UnknownLocation | Self::UndeclaredLocation | Self::Wildcard => None,
         }
     }
 }
@@ -85,6 +113,8 @@ pub(crate) struct Model {
     pub(crate) states: BTreeMap<StateId, State>,
     /// The `.terraform` directory of each module, by module index.
     pub(crate) data: Vec<DataDirectory>,
+    /// The zone whose `keyhost.hcl` exists only on the default branch.
+    pub(crate) unmerged: Option<usize>,
     pub(crate) applies: usize,
     pub(crate) clones: usize,
 }
@@ -96,6 +126,7 @@ impl Model {
             lists: BTreeMap::new(),
             states: BTreeMap::new(),
             data: vec![DataDirectory::default(); repository.modules.len()],
+            unmerged: None,
             applies: 0,
             clones: 0,
         };
@@ -108,7 +139,7 @@ impl Model {
     pub(crate) fn create_lists(&mut self, zone: usize) {
         let names: &[&str] = match self.repository.configs[zone].selector {
             Selector::Fixed => &["team"],
-            Selector::Variable => &ENVIRONMENTS,
+            Selector::Variable | Selector::Literal => &ENVIRONMENTS,
             Selector::Workspace => &WORKSPACES,
         };
         for name in names {
@@ -121,8 +152,7 @@ impl Model {
     pub(crate) fn list_of(&self, module: usize, workspace: usize) -> List {
         let name = match self.repository.config_of(module).selector {
             Selector::Fixed => "team",
-            Selector::Variable if self.repository.input == Input::Default => ENVIRONMENTS[0],
-            Selector::Variable => ENVIRONMENTS[1],
+            Selector::Variable | Selector::Literal => self.repository.env(),
             Selector::Workspace => WORKSPACES[workspace],
         };
         (self.repository.zone_of(module), name)
@@ -168,6 +198,21 @@ impl Model {
         state.is_some_and(|state| state.readers != self.configured_readers(id))
     }
 
+    pub(crate) fn gains_reader(&self, id: StateId) -> bool {
+        let state = self.states.get(&id);
+        state.is_some_and(|state| !self.configured_readers(id).is_subset(&state.readers))
+    }
+
+    /// Whether a variable selects the key, and the state does not show that its value is right.
+    pub(crate) fn has_unconfirmed_variable(&self, id: StateId) -> bool {
+        self.repository.config_of(id.module).selector == Selector::Variable && self.is_stale(id)
+    }
+
+    /// Whether the default branch has a nearer configuration for the module than the checkout has.
+    pub(crate) fn lacks_own_config(&self, module: usize) -> bool {
+        self.unmerged == Some(self.repository.modules[module].zone)
+    }
+
     /// Whether the state is still encrypted with the parent configuration's `age` block. The model
     /// detects this by the block's label, which differs in the module's current configuration.
     pub(crate) fn has_parent_key(&self, id: StateId) -> bool {
@@ -176,37 +221,13 @@ impl Model {
         state.is_some_and(|state| state.provider != provider)
     }
 
-    /// Whether every command but `rekey --migrate-from parent` must refuse the state.
-    pub(crate) fn needs_migration(&self, id: StateId) -> bool {
-        self.has_parent_key(id) && self.repository.config_of(id.module).enforced
-    }
-
-    /// Whether the module, or a Terragrunt unit that it depends on, has a state that needs a
-    /// migration.
+    /// Whether the module, or a Terragrunt unit that it depends on, has a state with the parent's
+    /// key. Only `rekey --migrate-from parent` may read such a state.
     pub(crate) fn is_blocked(&self, module: usize) -> bool {
         let mut states = self.states.keys();
         let dependency = self.repository.modules[module].dependency;
-        states.any(|id| id.module == module && self.needs_migration(*id))
+        states.any(|id| id.module == module && self.has_parent_key(*id))
             || dependency.is_some_and(|unit| self.is_blocked(unit))
-    }
-
-    /// Why an apply fails if the state's configuration changes during `exec`. A `tofu` that needs
-    /// the file then works without the agent, as with a committed block: it has none of the agent's
-    /// variables, and reads only with the file's own methods.
-    pub(crate) fn refusal_after_change(&self, id: StateId) -> Option<Refusal> {
-        let repository = &self.repository;
-        if repository.takes_input(repository.zone_of(id.module)) {
-            return Some(Refusal::ChangedConfiguration);
-        }
-        let dependency = repository.modules[id.module].dependency;
-        let dependency =
-            dependency.filter(|unit| repository.zone_of(*unit) == repository.zone_of(id.module));
-        let mut read = self
-            .states
-            .keys()
-            .filter(|other| **other == id || Some(other.module) == dependency);
-        read.any(|id| self.has_parent_key(*id))
-            .then_some(Refusal::ParentKeyAfterChange)
     }
 
     /// The existing states that `status` and `rekey` must find.

@@ -1,12 +1,14 @@
 //! Turns a case into concrete actions, each with the model that must hold after it.
 
 mod apply;
+mod rekey;
 
-use crate::case::{Case, Download, ENVIRONMENTS, Edit, Kind, ROOT, Step, ZONES};
+use crate::case::{Apply, Case, Download, ENVIRONMENTS, Edit, Kind, ROOT, Step, ZONES};
 use crate::files;
 use crate::model::{DataDirectory, MEMBERS, Model, Refusal, StateId};
 
 pub(crate) use apply::Launch;
+pub(crate) use rekey::Rekey;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Stage {
@@ -22,6 +24,12 @@ pub(crate) enum Action {
     Write(String),
     Touch,
     FreshClone,
+    /// Gives the default branch the files of this model, in a commit that the checkout lacks.
+    Publish(Box<Model>),
+    /// Merges the default branch.
+    Merge,
+    /// Runs `terragrunt init` in a unit.
+    Initialize(usize, Download),
     /// Removes a module's `.terraform`.
     Deinitialize(usize),
     Apply(Launch),
@@ -29,18 +37,15 @@ pub(crate) enum Action {
     Status(Download),
 }
 
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Rekey {
-    pub(crate) in_exec: bool,
-    pub(crate) download: Download,
-    pub(crate) migrates: bool,
-}
-
 struct Planner {
     model: Model,
     stages: Vec<Stage>,
     /// The `TG_DOWNLOAD_DIR` of the latest command, which the next `status` uses too.
     download: Download,
+    /// The units that are known to be initialized, each with its download directory.
+    initialized: Vec<(usize, Download)>,
+    /// The download directories in which a command may have initialized further units.
+    searched: Vec<Download>,
 }
 
 pub(crate) fn plan(case: &Case) -> Vec<Stage> {
@@ -48,6 +53,8 @@ pub(crate) fn plan(case: &Case) -> Vec<Stage> {
         model: Model::new(&case.repository),
         stages: Vec::new(),
         download: Download::Unset,
+        initialized: Vec::new(),
+        searched: Vec::new(),
     };
     planner.push(Action::Create);
     for apply in &case.setup {
@@ -60,12 +67,12 @@ pub(crate) fn plan(case: &Case) -> Vec<Stage> {
         planner.step(step);
         planner.forget_undeclared_locations();
         if checked.as_ref().map(verdict_inputs) != Some(verdict_inputs(&planner.model)) {
-            planner.push(Action::Status(planner.download));
+            planner.status();
             checked = Some(planner.model.clone());
         }
     }
     if checked.is_none_or(|checked| checked.covered() != planner.model.covered()) {
-        planner.push(Action::Status(planner.download));
+        planner.status();
     }
     planner.stages
 }
@@ -76,8 +83,23 @@ fn verdict_inputs(model: &Model) -> (Vec<StateId>, Vec<(usize, Refusal)>, usize)
 
 impl Planner {
     fn push(&mut self, action: Action) {
+        match &action {
+            Action::Status(download) | Action::Rekey(Rekey { download, .. }) => {
+                self.searched.push(*download);
+            }
+            Action::Apply(launch) if launch.refusal.is_some() => {
+                self.searched.push(launch.download)
+            }
+            _ => {}
+        }
+
         let model = self.model.clone();
         self.stages.push(Stage { action, model });
+    }
+
+    fn status(&mut self) {
+        self.identify_all_dependencies();
+        self.push(Action::Status(self.download));
     }
 
     fn step(&mut self, step: &Step) {
@@ -89,9 +111,13 @@ impl Planner {
             Step::Edit { slot, edit } => self.edit(slot, edit),
             Step::Declare { environment } => self.declare(environment),
             Step::Nest => self.nest(),
+            Step::NestOnDefaultBranch => self.nest_on_default_branch(),
+            Step::NameRootConfig => self.name_root_config(),
             Step::FreshClone => {
                 self.model.data.fill(DataDirectory::default());
                 self.model.clones += 1;
+                self.initialized.clear();
+                self.searched.clear();
                 self.push(Action::FreshClone);
             }
         }
@@ -145,11 +171,40 @@ impl Planner {
     }
 
     fn nest(&mut self) {
-        let repository = &mut self.model.repository;
-        let mut zones = repository.modules.iter().map(|module| module.zone);
-        let Some(zone) = zones.find(|zone| !repository.configs[*zone].exists) else {
+        if let Some((module, nested)) = self.nested() {
+            let zone = nested.repository.modules[module].zone;
+            self.model = nested;
+            self.push(Action::Write(format!("create {}/keyhost.hcl", ZONES[zone])));
+        }
+    }
+
+    fn nest_on_default_branch(&mut self) {
+        let Some((module, nested)) = self.nested() else {
             return;
         };
+        let module = &nested.repository.modules[module];
+        let apply = Apply::simplest(module.slot);
+        let zone = module.zone;
+
+        self.model.unmerged = Some(zone);
+        self.push(Action::Publish(Box::new(nested.clone())));
+        self.apply(&apply);
+
+        self.model.unmerged = None;
+        self.model.repository = nested.repository;
+        self.model.lists = nested.lists;
+        self.push(Action::Merge);
+        self.apply(&apply);
+    }
+
+    /// The first module whose zone has no configuration, and the model in which it has one.
+    fn nested(&self) -> Option<(usize, Model)> {
+        let mut model = self.model.clone();
+        let repository = &mut model.repository;
+        let mut modules = repository.modules.iter();
+        let index = modules.position(|module| !repository.configs[module.zone].exists)?;
+        let zone = repository.modules[index].zone;
+
         // A module's committed `encryption` block refers to the key provider by its label, so the
         // new configuration has to use the same label as the root configuration.
         let mut modules = repository.modules.iter();
@@ -157,35 +212,8 @@ impl Planner {
             repository.configs[zone].provider = repository.configs[ROOT].provider;
         }
         repository.configs[zone].exists = true;
-        self.model.create_lists(zone);
-        self.push(Action::Write(format!("create {}/keyhost.hcl", ZONES[zone])));
-    }
-
-    /// Plans a `rekey`. If a state needs a migration, that command must fail, and a second one with
-    /// `--migrate-from parent` follows.
-    fn rekey(&mut self, in_exec: bool, download: Download) {
-        if self.model.repository.uses_terragrunt() {
-            self.download = download;
-        }
-        let covered = self.model.covered();
-        let rekey = Rekey {
-            in_exec,
-            download: self.download,
-            migrates: false,
-        };
-        let migrates = covered.iter().any(|id| self.model.needs_migration(*id));
-        for id in &covered {
-            if !self.model.needs_migration(*id) {
-                self.model.write(*id, self.model.states[id].revision);
-            }
-        }
-        self.push(Action::Rekey(rekey));
-        if migrates {
-            for id in &covered {
-                self.model.write(*id, self.model.states[id].revision);
-            }
-            self.push(Action::Rekey(Rekey { migrates, ..rekey }));
-        }
+        model.create_lists(zone);
+        Some((index, model))
     }
 
     /// Deinitializes each module that declares some environments but was initialized for an

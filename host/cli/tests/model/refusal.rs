@@ -2,13 +2,22 @@
 
 use std::fmt::Debug;
 
-use crate::failure::{Checked, ensure};
+use crate::failure::{Checked, Failure, Violation, ensure};
+use crate::rules::Rule;
 use crate::transcript::Transcript;
 
 /// A reason for which a model expects a command to fail.
 pub(crate) trait Cause: Copy + Debug {
     /// The ways in which commands state this cause. The output must contain one of them.
     fn phrases(self) -> &'static [&'static str];
+
+    /// The rule that a command would break if it went on, unless the cause is of another kind.
+    fn rule(self) -> Option<Rule>;
+
+    /// The name under which the coverage table counts that rule.
+    fn situation(self) -> Option<&'static str> {
+        self.rule().map(Rule::situation)
+    }
 }
 
 impl Transcript {
@@ -18,11 +27,14 @@ impl Transcript {
             ensure!(succeeded, UnexpectedFailure, "the command failed");
             return Ok(());
         };
-        ensure!(
-            !succeeded,
-            MissingRefusal,
-            "the command must be refused: {cause:?}"
-        );
+        if succeeded {
+            return Err(Failure {
+                violation: cause
+                    .rule()
+                    .map_or(Violation::MissingRefusal, Violation::Broken),
+                message: format!("the command must be refused: {cause:?}"),
+            });
+        }
         self.check_cause(cause)
     }
 

@@ -14,10 +14,16 @@ use proptest::strategy::{BoxedStrategy, Strategy, ValueTree};
 use proptest::test_runner::{self, RngAlgorithm, TestRng, TestRunner};
 
 use crate::failure::{Counterexample, Violation};
+use crate::rules::Rule;
 
 // Shrinking is limited, because each attempt runs a whole sequence of real commands.
 const SHRINK_RUNS: u64 = 60;
 const SHRINK_TIME: Duration = Duration::from_secs(180);
+
+/// The number of seeds that `make sequences` runs by default.
+const USUAL_SEEDS: u64 = 200;
+/// How many of those seeds must need a rule, for the suite to count as a test of it.
+const SEEDS_PER_RULE: usize = 10;
 
 pub(crate) type Situations = BTreeSet<&'static str>;
 
@@ -56,6 +62,24 @@ impl<Case: Debug, Stage: PartialEq, Action> Suite<Case, Stage, Action> {
         let first = setting("KEYHOST_FIRST_SEED").unwrap_or(0);
         let seeds: Vec<_> = (first..first + count).collect();
         self.run(&seeds, threads::cores());
+    }
+
+    /// Checks that the usual seeds need each of these rules, and prints their coverage. It runs no
+    /// program.
+    pub(crate) fn assert_reaches(&self, rules: &[Rule]) {
+        let seeds = 0..USUAL_SEEDS;
+        let sequences: Vec<_> = seeds.map(|seed| self.situations_of(seed)).collect();
+        println!("{} sequences\n{}", self.name, summary(&sequences));
+
+        for rule in rules {
+            let reaches = |found: &&Situations| found.contains(rule.situation());
+            let count = sequences.iter().filter(reaches).count();
+            assert!(
+                count >= SEEDS_PER_RULE,
+                "only {count} {} sequences reach {rule:?}",
+                self.name
+            );
+        }
     }
 
     fn situations_of(&self, seed: u64) -> Situations {

@@ -3,7 +3,7 @@
 
 use std::fs::{self, File};
 use std::os::unix::fs::symlink;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 use std::{env, thread};
@@ -78,14 +78,28 @@ impl Sandbox {
         }
     }
 
+    pub(crate) fn commit(&self) {
+        self.prepare(
+            "git add --all && \
+             git -c user.name=test -c user.email=test@example.com commit -q --allow-empty -m Update",
+        );
+    }
+
+    /// Makes a checkout's commit the default branch of `origin`, as another checkout has fetched it.
+    pub(crate) fn fetch_default_branch(&self, from: &Path, into: &Path) {
+        self.prepare(&format!(
+            "cd '{}' && git fetch -q '{}' +HEAD:refs/remotes/origin/main && \
+             git symbolic-ref refs/remotes/origin/HEAD refs/remotes/origin/main",
+            into.display(),
+            from.display()
+        ));
+    }
+
     /// Commits everything, and replaces the checkout with a clone at a new path.
     pub(crate) fn clone_checkout(&mut self, number: usize) {
         let name = format!("checkout-{number}");
-        self.prepare(&format!(
-            "git add --all && \
-             git -c user.name=test -c user.email=test@example.com commit -q --allow-empty -m Update && \
-             git clone -q . ../{name}"
-        ));
+        self.commit();
+        self.prepare(&format!("git clone -q . ../{name}"));
         fs::remove_dir_all(&self.checkout).expect("remove the old checkout");
         self.checkout = self.root.join(name);
     }

@@ -5,10 +5,10 @@
 //! that:
 //!
 //! 9. A data source reads a state if and only if its own methods accept it, however `tofu` starts.
-//! 10. A wrapper never lets a module with a team key read an unencrypted state that the module's
-//!     configuration refuses.
-//! 11. With a team key, `status --check` and `retire` fail while the committed block accepts more
-//!     than the configuration.
+//!    This is [`Rule::OwnMethods`](crate::rules::Rule::OwnMethods).
+//! 10. A wrapper never lets a module read an unencrypted state that its configuration refuses.
+//! 11. `status --check` and `retire` fail while the committed block accepts more than the
+//!     configuration.
 //! 12. `status --check` compares the readers of each key provider separately.
 //! 13. After a failure or a signal, no refused state has been read, the consumer's state is
 //!     intact, and repeating the command gives the usual result.

@@ -1,7 +1,8 @@
 //! The suite for repositories with team keys. Each has several checkouts that share one backend.
 //!
 //! People change the key file, apply, merge and work in stale checkouts, and attackers plant forged
-//! states in the backend. Besides invariants 1 to 3 in `main.rs`, the suite checks that:
+//! states in the backend. Besides the four [rules](crate::rules) and invariants 1 to 3 in
+//! `main.rs`, the suite checks that:
 //!
 //! 4. A state of a newer, forked or retired generation is refused, and its bytes are unchanged.
 //! 5. Once a state has been written after a removal, the removed person never reads it again.
@@ -53,6 +54,14 @@ pub(crate) const TEAM: Suite<Case, Stage, Action> = Suite {
 const QUICK_TEAM: Suite<Case, Stage, Action> = Suite {
     plan: |case| plan::plan(case, false),
     ..TEAM
+};
+
+/// The same steps, for a checkout that lags behind the remote's default branch. No other suite of
+/// team keys has such a branch.
+pub(crate) const BRANCHES: Suite<Case, Stage, Action> = Suite {
+    name: "branch",
+    cases: || generate::case_with_default_branch().boxed(),
+    ..QUICK_TEAM
 };
 
 fn describe(stages: &[Stage]) -> Vec<String> {

@@ -6,6 +6,8 @@ use crate::sandbox::{Output, Sandbox};
 pub(crate) struct Transcript {
     pub(crate) lines: Vec<String>,
     pub(crate) last_output: String,
+    /// The first line of each warning that has not been checked yet.
+    pub(crate) warnings: Vec<String>,
 }
 
 impl Transcript {
@@ -14,6 +16,10 @@ impl Transcript {
         let note = if output.succeeded { "" } else { "  # failed" };
         self.lines.push(format!("$ {command}{note}"));
         self.last_output = format!("{}{}", output.stdout, output.stderr);
+
+        let lines = self.last_output.lines();
+        let warnings = lines.filter(|line| line.contains("warning: "));
+        self.warnings.extend(warnings.map(str::to_owned));
         output
     }
 

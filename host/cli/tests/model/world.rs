@@ -1,10 +1,12 @@
 //! Performs the actions of a plan with the real programs, and compares each result with the model.
 
 pub(crate) mod report;
+mod rules;
 mod states;
 
-use std::fs;
+use std::{fs, mem};
 
+use self::rules::Before;
 use crate::case::{Download, Edit, Protection};
 use crate::commands;
 use crate::failure::{Checked, Counterexample, ensure};
@@ -19,6 +21,8 @@ struct World {
     sandbox: Sandbox,
     identities: Identities,
     transcript: Transcript,
+    /// The model after the previous step.
+    model: Model,
 }
 
 pub(crate) fn run(stages: &[Stage]) -> Result<(), Counterexample<Stage>> {
@@ -35,12 +39,24 @@ pub(crate) fn run(stages: &[Stage]) -> Result<(), Counterexample<Stage>> {
         identities: Identities::generate(&sandbox.identities(), names),
         sandbox,
         transcript: Transcript::default(),
+        model: stages[0].model.clone(),
     };
     Counterexample::find(stages, world, World::perform, |world| world.transcript)
 }
 
 impl World {
-    fn perform(&mut self, Stage { action, model }: &Stage) -> Checked {
+    fn perform(&mut self, stage: &Stage) -> Checked {
+        let before = Before {
+            files: self.state_files(&self.model),
+            model: mem::replace(&mut self.model, stage.model.clone()),
+        };
+
+        // A broken rule says more than the difference from the model that it causes.
+        let outcome = self.act(stage);
+        self.check_rules(stage, &before).and(outcome)
+    }
+
+    fn act(&mut self, Stage { action, model }: &Stage) -> Checked {
         match action {
             Action::Create => self.create(model)?,
             Action::Write(change) => {
@@ -52,6 +68,11 @@ impl World {
                 self.transcript
                     .comment("commit, and continue in a fresh clone");
                 self.sandbox.clone_checkout(model.clones);
+            }
+            Action::Publish(published) => self.publish(published),
+            Action::Merge => self.succeed("git merge -q origin/HEAD")?,
+            Action::Initialize(unit, download) => {
+                self.succeed(&commands::initialize(&model.repository, *unit, *download))?;
             }
             Action::Deinitialize(module) => {
                 let directory = model.repository.modules[*module].directory();
@@ -102,6 +123,18 @@ impl World {
         Ok(())
     }
 
+    fn publish(&mut self, published: &Model) {
+        self.transcript
+            .comment("the default branch gets a nested keyhost.hcl");
+        let sandbox = &self.sandbox;
+        sandbox.commit();
+        sandbox.write(&self.files(published));
+        sandbox.commit();
+
+        sandbox.fetch_default_branch(&sandbox.checkout, &sandbox.checkout);
+        sandbox.prepare("git reset -q --hard HEAD~");
+    }
+
     fn apply(&mut self, model: &Model, launch: &Launch) -> Checked {
         let files = self.files(model);
         if launch.edit == Some(Edit::Change) {
@@ -112,7 +145,13 @@ impl World {
         let before = self.state_files(model);
         let commands = commands::apply(model, launch);
         let succeeded = commands.iter().all(|command| self.shell(command).succeeded);
-        self.transcript.check_outcome(succeeded, launch.refusal)?;
+        if !succeeded && launch.refusal == Some(Refusal::ParentKey) {
+            // The parent's key has other readers too, and either refusal may come first.
+            self.transcript
+                .check_any_cause(&[Refusal::ParentKey, Refusal::ReaderChange])?;
+        } else {
+            self.transcript.check_outcome(succeeded, launch.refusal)?;
+        }
         if launch.refusal.is_none() {
             self.check_states(model, &model.locations())?;
             // An apply without `keyhost exec` has just used the module's committed `encryption`
@@ -144,47 +183,47 @@ impl World {
         let states = self.state_files(model);
         let data = self.data_files(model);
         let output = self.shell(&commands::rekey(&model.repository, rekey));
-        let covered = model.covered();
-        let refused: Vec<_> = covered
-            .iter()
-            .filter(|id| model.needs_migration(**id))
-            .collect();
-        let must_fail = !refused.is_empty() || !model.gaps().is_empty();
-        ensure!(
-            output.succeeded || must_fail,
-            UnexpectedFailure,
-            "rekey failed"
-        );
-        ensure!(
-            refused.is_empty() || !output.succeeded,
-            MissingRefusal,
-            "rekey accepted a parent's key"
-        );
-        if !refused.is_empty() {
-            self.transcript.check_cause(Refusal::ParentKey)?;
+        let refused = rekey.refused(model);
+        // A command for one state does not search the other modules.
+        let is_search = rekey.only.is_none();
+        let has_gaps = is_search && !model.gaps().is_empty();
+        if !has_gaps {
+            let cause = refused.first().map(|(_, cause)| *cause);
+            self.transcript.check_outcome(output.succeeded, cause)?;
         }
-        report::check_gaps(model, &output)?;
-        for (_, cause) in model.gaps() {
-            self.transcript.check_cause(cause)?;
+        if is_search {
+            report::check_gaps(model, &output)?;
+            for (_, cause) in model.gaps() {
+                self.transcript.check_cause(cause)?;
+            }
         }
+
         let after = self.state_files(model);
-        let is_intact = refused.iter().all(|id| states.get(id) == after.get(id));
+        let mut moved = rekey.covered(model);
+        for (id, cause) in &refused {
+            moved.retain(|other| other != id);
+            // A unit may fail for its dependency before its own state is examined.
+            if *cause == Refusal::ParentKey || !model.is_blocked(id.module) {
+                self.transcript.check_cause(*cause)?;
+            }
+        }
+        let mut others = states.keys().filter(|id| !moved.contains(id));
         ensure!(
-            is_intact,
+            others.all(|id| states.get(id) == after.get(id)),
             SideEffect,
-            "rekey changed a state that it must refuse"
+            "rekey changed a state that it must refuse, or does not cover"
         );
-        // If a unit's dependency is refused, `rekey` may fail for the unit too. Skip both states
-        // here: they are checked after the `--migrate-from parent` run that follows.
-        let mut locations = model.locations();
-        locations.retain(|id| refused.is_empty() || !model.is_blocked(id.module));
-        self.check_states(model, &locations)?;
+
+        // If a unit's dependency is refused, `rekey` may fail for the unit too. Its state is checked
+        // after the last command that follows.
+        moved.retain(|id| !model.is_blocked(id.module));
+        self.check_states(model, &moved)?;
         ensure!(
             self.data_files(model) == data,
             SideEffect,
             "rekey changed a .terraform directory"
         );
-        self.check_blocks(model, &covered)
+        self.check_blocks(model, &moved)
     }
 
     fn status(&mut self, model: &Model, download: Download) -> Checked {

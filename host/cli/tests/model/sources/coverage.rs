@@ -5,13 +5,14 @@ use super::case::{Chain, Key, ReadFault, Start, WriteFault};
 use super::model::{Model, Verdict};
 use super::plan::{Action, Stage};
 use super::refusal::Refusal;
+use crate::rules::Rule;
 use crate::runner::Situations;
 
 pub(crate) const OTHER_ENTRY: &str = "plan: refused, forged for another data source's entry";
 pub(crate) const OTHER_ENTRY_WRAPPED: &str = "plan: refused, another nested entry, wrapper";
 pub(crate) const ROOT_ENTRY: &str = "plan: refused, the root's entry, wrapper";
 pub(crate) const NESTED_ENTRY: &str = "plan: read with a nested entry, wrapper";
-pub(crate) const PARENT_KEY: &str = "plan: read with the parent's method";
+pub(crate) const PARENT_KEY: &str = "plan: refused, the parent's key";
 pub(crate) const OTHER_TEAM: &str = "plan: read with another team's key";
 pub(crate) const FORGED_TEAM: &str = "plan: refused, forged team key";
 pub(crate) const UNENCRYPTED: &str = "plan: refused, unencrypted";
@@ -108,7 +109,8 @@ fn read(model: &Model, start: Start, source: usize) -> Conditions {
             NESTED_ENTRY,
             is_read && is_wrapped && !in_root_entry && has_key(&model.config.named[source]),
         ),
-        (PARENT_KEY, is_read && state.key == Key::Parent),
+        (Rule::OwnMethods.situation(), !is_read),
+        (PARENT_KEY, is_other_key && state.key == Key::Parent),
         (OTHER_TEAM, is_read && state.key == Key::Network),
         (FORGED_TEAM, is_other_key && is_own && is_team),
         (UNENCRYPTED, is_refused(Refusal::Unencrypted)),
@@ -121,14 +123,6 @@ fn read(model: &Model, start: Start, source: usize) -> Conditions {
         (
             BLOCK_OTHER_TEAM,
             is_read && has_fallback && state.key == Key::Network,
-        ),
-        (
-            "plan: a block is present, and exec reads with the parent's method",
-            is_read
-                && !is_own
-                && start != Start::Plain
-                && model.block.is_some()
-                && state.key != Key::Unencrypted,
         ),
         (STALE_BLOCK, is_read && start == Start::Plain && !is_own),
     ]

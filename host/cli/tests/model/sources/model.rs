@@ -32,9 +32,6 @@ pub(crate) struct State {
 pub(crate) enum Verdict {
     Read,
     Refused(Refusal),
-    /// A committed block does not list the parent's methods, but may reach the parent's key through
-    /// a provider of the same name.
-    Unspecified,
 }
 
 impl Config {
@@ -44,9 +41,7 @@ impl Config {
     }
 
     pub(crate) fn accepts(&self, source: Option<usize>) -> BTreeSet<Key> {
-        let is_open = self.entry(source).is_none() && self.kind != Kind::Team;
-        let implicit = is_open.then_some(Key::Unencrypted);
-        self.chain(source).keys().chain(implicit).collect()
+        self.chain(source).keys().collect()
     }
 
     pub(crate) fn state(&self) -> Chain {
@@ -74,6 +69,11 @@ impl Config {
 
     fn is_team(&self, key: Key) -> bool {
         key == Key::Network || key == Key::Own && self.kind == Kind::Team
+    }
+
+    fn has_other_default(&self) -> bool {
+        let is_other = |key| key != Key::Unencrypted && self.state().keys().all(|own| own != key);
+        self.chain(None).keys().any(is_other)
     }
 
     fn has_forgeable_fallback(&self) -> bool {
@@ -109,16 +109,7 @@ impl Model {
             self.reads_unencrypted(start, source)
                 && !self.reads_unencrypted(Start::InModule, source)
         };
-        // Without a team key or an entry of the root's, keyhost only warns.
-        let is_refused = |source: Option<usize>| {
-            let root_entry = self
-                .parent
-                .zip(source)
-                .and_then(|(root, index)| root.named[index]);
-            let has_team = self.has_team() || self.is_team(self.config.chain(source).method);
-            is_weakened(source) && (has_team || root_entry.is_some())
-        };
-        (start == Start::Wrapper && sources.any(is_refused)).then_some(Refusal::WeakWrapper)
+        (start == Start::Wrapper && sources.any(is_weakened)).then_some(Refusal::WeakWrapper)
     }
 
     pub(crate) fn verdict(&self, start: Start, source: usize) -> Verdict {
@@ -136,37 +127,31 @@ impl Model {
         // Anyone can encrypt for an `age` key, so only a team key tells a forgery apart.
         let is_valid = !is_forged || !self.is_team(key);
         let is_own = self.methods(start).accepts(Some(source)).contains(&key);
-        let is_inherited = self.inherited(start, source).contains(&key);
         let has_key = self.methods(start).chain(Some(source)).method != Key::Unencrypted;
-        let starting = self
-            .parent
-            .filter(|_| start == Start::Wrapper)
-            .unwrap_or(self.config);
-        let follows_block =
-            start == Start::Plain || self.block.is_some() && starting.entry(Some(source)).is_none();
-        match start {
-            _ if is_valid && is_own => Verdict::Read,
-            _ if is_valid && is_inherited && follows_block => Verdict::Unspecified,
-            _ if is_valid && is_inherited => Verdict::Read,
-            _ if self.block.is_some() && !has_key => Verdict::Refused(Refusal::NoKeyForBlock),
-            _ if self.block.is_some() => Verdict::Refused(Refusal::OtherKeyForBlock),
-            _ => Verdict::Refused(Refusal::OtherKey),
+        if is_valid && is_own {
+            return Verdict::Read;
         }
+
+        Verdict::Refused(match self.block {
+            Some(_) if has_key => Refusal::OtherKeyForBlock,
+            Some(_) => Refusal::NoKeyForBlock,
+            None => Refusal::OtherKey,
+        })
     }
 
     /// Every reason for which `status --check` must fail, and `team retire` too.
     pub(crate) fn problems(&self) -> Vec<Refusal> {
-        if !self.has_team() {
-            return Vec::from_iter(self.shortened.map(|_| Refusal::RemovedReader));
-        }
-        let has_fallback = self.config.has_forgeable_fallback();
+        // Only a team key keeps outsiders from forging a state, so only its fallbacks count.
+        let is_forgeable = |config: Config| self.has_team() && config.has_forgeable_fallback();
+        let has_fallback = is_forgeable(self.config);
         // If the configuration has a forgeable fallback too, naming that one is enough.
-        let is_weak = |block: Config| {
-            block.exceeds(&self.config) || block.has_forgeable_fallback() && !has_fallback
-        };
-        let block = self.block.is_some_and(is_weak).then_some(Refusal::Block);
+        let is_weak =
+            |block: Config| block.exceeds(&self.config) || is_forgeable(block) && !has_fallback;
+
         let fallback = has_fallback.then_some(Refusal::Fallback);
-        fallback.into_iter().chain(block).collect()
+        let block = self.block.is_some_and(is_weak).then_some(Refusal::Block);
+        let reader = self.shortened.map(|_| Refusal::RemovedReader);
+        [fallback, block, reader].into_iter().flatten().collect()
     }
 
     pub(crate) fn is_team(&self, key: Key) -> bool {
@@ -176,17 +161,6 @@ impl Model {
         }
     }
 
-    /// The keys of the parent configuration that a data source tries besides its own.
-    pub(crate) fn inherited(&self, start: Start, source: usize) -> BTreeSet<Key> {
-        let has_team =
-            self.has_team() || self.is_team(self.methods(start).chain(Some(source)).method);
-        let parent = self.parent.filter(|_| !has_team);
-        let keys = parent
-            .iter()
-            .flat_map(|parent| parent.accepts(Some(source)));
-        keys.map(Key::seen_from_child).collect()
-    }
-
     fn methods(&self, start: Start) -> Config {
         let block = self.block.filter(|_| start == Start::Plain);
         block.unwrap_or(self.config)
@@ -194,8 +168,9 @@ impl Model {
 
     /// Under a wrapper, the configuration that `exec` starts with decides this for all modules.
     fn reads_unencrypted(&self, start: Start, source: Option<usize>) -> bool {
-        // The implicit default does not replace the default of a committed block.
-        let applies = |root: &Config| self.block.is_none() || root.entry(source).is_some();
+        // An implied default yields to a committed one that has other keys than the module's state.
+        let has_other_default = self.block.is_some_and(|block| block.has_other_default());
+        let applies = |root: &Config| !has_other_default || root.entry(source).is_some();
         let starting = self
             .parent
             .filter(|root| start == Start::Wrapper && applies(root));

@@ -1,6 +1,7 @@
 //! The only reasons for which a command may fail, or a data source may refuse its state.
 
 use crate::refusal::Cause;
+use crate::rules::Rule;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Refusal {
@@ -44,6 +45,21 @@ impl Cause for Refusal {
             Self::RemovedReader => &["can read it, but is not configured"],
             Self::WriteError => &["File too large"],
             Self::Killed => &["SIGKILL"],
+        }
+    }
+
+    fn rule(self) -> Option<Rule> {
+        match self {
+            Self::Unencrypted
+            | Self::OtherKey
+            | Self::OtherKeyForBlock
+            | Self::NoKeyForBlock
+            | Self::WeakWrapper => Some(Rule::OwnMethods),
+            Self::Fallback
+            | Self::Block
+            | Self::RemovedReader
+            | Self::WriteError
+            | Self::Killed => None,
         }
     }
 }

@@ -86,6 +86,8 @@ pub(crate) enum Operation {
     Retire,
     /// Merges the branch of the checkout with this number.
     Pull(usize),
+    /// Makes this checkout's branch the remote's default branch, which every checkout fetches.
+    Publish,
     /// Runs `team verify` against every version of the key file.
     Verify,
     /// Saves a plan, changes the key file, and applies the plan.

@@ -9,11 +9,17 @@ use super::key_file::KeyFile;
 use super::model::{Model, StateId};
 use super::plan::{Action, Launch, Stage, Verb};
 use super::refusal::Refusal;
+use crate::refusal::Cause;
 use crate::runner::Situations;
 
 pub(crate) const NEWER_AFTER_REMOVAL: &str =
     "apply: refused, stale checkout lists a removed reader";
 pub(crate) const FORKED: &str = "apply: refused, forked generation";
+pub(crate) const OLD_BRANCH: &str = "apply: refused, old branch";
+pub(crate) const OLD_BRANCH_BLOCK: &str = "apply: refused, old branch, committed block";
+pub(crate) const OLD_BRANCH_REKEY: &str = "rekey: refused, old branch";
+pub(crate) const DROPS_READER: &str = "apply: refused, member of another checkout";
+pub(crate) const PUBLISHED_READER: &str = "apply: member whom only the default branch lists";
 pub(crate) const NOT_MEMBER: &str = "apply: refused, not a member";
 pub(crate) const BLOCK_REFUSED: &str = "apply: refused, committed block";
 pub(crate) const BLOCK: &str = "apply: committed block";
@@ -51,6 +57,10 @@ pub(crate) fn situations(stages: &[Stage]) -> Situations {
     for (before, stage) in stages.iter().zip(&stages[1..]) {
         let before = &before.model;
         let refusal = stage.refusal;
+        if matches!(stage.action, Action::Tofu(_) | Action::Rekey) {
+            found.extend(refusal.and_then(Cause::situation));
+        }
+
         let conditions = match &stage.action {
             Action::Tofu(launch) if launch.verb == Verb::Apply => {
                 found.extend(planted(before, stage, launch));
@@ -112,6 +122,15 @@ fn apply(before: &Model, stage: &Stage, launch: &Launch) -> Conditions {
                 refusal == Refusal::Newer,
             ),
             (FORKED, refusal == Refusal::Forked),
+            (
+                OLD_BRANCH,
+                refusal == Refusal::OldBranch && start != Start::Plain,
+            ),
+            (
+                OLD_BRANCH_BLOCK,
+                refusal == Refusal::OldBranch && start == Start::Plain,
+            ),
+            (DROPS_READER, refusal == Refusal::UnlistedReader),
             (RETIRED, refusal == Refusal::Retired),
             (NOT_MEMBER, refusal == Refusal::NotMember),
             (
@@ -132,6 +151,10 @@ fn apply(before: &Model, stage: &Stage, launch: &Launch) -> Conditions {
             before.repository.modules[id.module].kind == Kind::Unit,
         ),
         (WORKSPACE, id.workspace != 0),
+        (
+            PUBLISHED_READER,
+            before.problem(stage.actor.checkout, id) == Some(Refusal::UnlistedReader),
+        ),
         (PASSPHRASE, is_passphrase(stage.actor.person)),
         (
             UPDATE_DURING_EXEC,
@@ -174,6 +197,7 @@ fn rekey(before: &Model, Stage { model, refusal, .. }: &Stage) -> Conditions {
             STALE_REKEY,
             matches!(refusal, Some(Refusal::Newer | Refusal::Forked)),
         ),
+        (OLD_BRANCH_REKEY, *refusal == Some(Refusal::OldBranch)),
         (REKEY_UNLISTED, *refusal == Some(Refusal::UnlistedReader)),
         (
             "rekey: refused, planted state",

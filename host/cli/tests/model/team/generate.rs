@@ -25,11 +25,6 @@ pub(super) fn case() -> impl Strategy<Value = Case> {
     let masks = (EPISODES.map(weighted), MODULES.map(weighted));
     let episodes = EPISODES.map(|_| episodes::episode().boxed());
     let modules = [0, 1, 2].map(|slot| module(slot).boxed());
-    let layout = prop_oneof![
-        2 => Just(Layout::OneTeam),
-        1 => Just(Layout::AgeParent),
-        1 => Just(Layout::NestedTeam),
-    ];
     let miss = (change(), launch()).prop_map(|(change, apply)| Operation::Miss(change, apply));
     let last = steps([(0.2, step(0, slot(), miss))]);
     (
@@ -37,7 +32,7 @@ pub(super) fn case() -> impl Strategy<Value = Case> {
         episodes,
         setup(),
         modules,
-        layout,
+        layout(),
         2..=CHECKOUTS,
         last,
     )
@@ -52,21 +47,47 @@ pub(super) fn case() -> impl Strategy<Value = Case> {
                 last,
             )| {
                 has_module[0] |= !has_module.contains(&true);
-                let mut repository = Repository {
-                    layout,
-                    modules: masked(modules, has_module),
-                    checkouts,
-                };
-                let teams = repository.teams().len();
-                for module in &mut repository.modules {
-                    module.team %= teams;
-                }
+                let repository = repository(layout, masked(modules, has_module), checkouts);
                 steps.retain(|step| has_module[step.slot]);
                 steps.extend(masked(episodes, has_episode).concat());
                 steps.extend(last);
                 Case { repository, steps }
             },
         )
+}
+
+/// A case with one episode, in which the default branch moves ahead of a checkout.
+pub(super) fn case_with_default_branch() -> impl Strategy<Value = Case> {
+    let modules = [0, 1].map(|slot| module(slot).boxed());
+    let setup = steps([0, 1].map(|slot| (0.6, step(0, Just(slot), apply()))));
+
+    (episodes::default_branch(), setup, modules, layout()).prop_map(
+        |(episode, setup, modules, layout)| Case {
+            repository: repository(layout, modules.into(), 2),
+            steps: [setup, episode].concat(),
+        },
+    )
+}
+
+fn repository(layout: Layout, modules: Vec<Module>, checkouts: usize) -> Repository {
+    let mut repository = Repository {
+        layout,
+        modules,
+        checkouts,
+    };
+    let teams = repository.teams().len();
+    for module in &mut repository.modules {
+        module.team %= teams;
+    }
+    repository
+}
+
+fn layout() -> impl Strategy<Value = Layout> {
+    prop_oneof![
+        2 => Just(Layout::OneTeam),
+        1 => Just(Layout::AgeParent),
+        1 => Just(Layout::NestedTeam),
+    ]
 }
 
 fn module(slot: usize) -> impl Strategy<Value = Module> {

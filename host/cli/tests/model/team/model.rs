@@ -35,6 +35,8 @@ pub(crate) struct Model {
     pub(crate) versions: Vec<KeyFile>,
     /// The current version of each key file, indexed by checkout and then by team.
     pub(crate) checkouts: Vec<Vec<Version>>,
+    /// The version of each key file on the remote's default branch. Empty without such a branch.
+    pub(crate) published: Vec<Version>,
     pub(crate) states: BTreeMap<StateId, State>,
     /// The removals of holders that were not added again in any checkout.
     pub(crate) departures: BTreeSet<Removal>,
@@ -52,6 +54,7 @@ impl Model {
             repository: repository.clone(),
             versions: teams.clone().map(file).collect(),
             checkouts: vec![teams.collect(); repository.checkouts],
+            published: Vec::new(),
             states: BTreeMap::new(),
             departures: BTreeSet::new(),
             deleted: BTreeSet::new(),
@@ -168,6 +171,43 @@ impl Model {
         }
         self.mismatch(actor.checkout, id)
             .filter(|reason| *reason != Refusal::Earlier)
+    }
+
+    /// Why the actor's `tofu` cannot write the state, or save a plan for it.
+    pub(crate) fn write_refusal(&self, actor: Actor, id: StateId) -> Option<Refusal> {
+        let drops_reader = self.drops_reader(actor.checkout, id);
+        self.refusal(actor, id)
+            .or(self.old_branch(actor.checkout, self.team_of(id)))
+            .or(drops_reader.then_some(Refusal::UnlistedReader))
+    }
+
+    /// The refusal for a checkout whose key file lacks a generation of the default branch.
+    pub(crate) fn old_branch(&self, checkout: usize, team: usize) -> Option<Refusal> {
+        let published = self.published_file(team)?;
+        let is_current = published
+            .generations
+            .is_subset(&self.file(checkout, team).generations);
+        (!is_current).then_some(Refusal::OldBranch)
+    }
+
+    fn published_file(&self, team: usize) -> Option<&KeyFile> {
+        Some(&self.versions[*self.published.get(team)?])
+    }
+
+    /// Whether the state has the checkout's generation, and a member whom neither the checkout nor
+    /// the default branch lists.
+    fn drops_reader(&self, checkout: usize, id: StateId) -> bool {
+        if self.problem(checkout, id) != Some(Refusal::UnlistedReader) {
+            return false;
+        }
+
+        let team = self.team_of(id);
+        let writer = self.states[&id].version.map(|it| &self.versions[it]);
+        let Some((writer, published)) = writer.zip(self.published_file(team)) else {
+            return true;
+        };
+        let listed = &self.file(checkout, team).members | &published.members;
+        !writer.members.is_subset(&listed)
     }
 
     /// Why `status --check` must fail for the state, and `team retire` must be refused.

@@ -54,6 +54,7 @@ pub(crate) enum Action {
         from: usize,
         conflicts: Vec<Conflict>,
     },
+    Publish,
     Plant(Plant),
     /// Puts back the state that the last forgery replaced.
     Restore(StateId),
@@ -123,6 +124,10 @@ impl Planner {
             Operation::Rekey => self.rekey(actor),
             Operation::Retire => self.retire(actor, team),
             Operation::Pull(from) => self.pull(actor, from % checkouts),
+            Operation::Publish => {
+                self.model.published = self.model.checkouts[actor.checkout].clone();
+                self.push(actor, Action::Publish, None);
+            }
             Operation::Verify => self.verify(actor, team),
             Operation::SavedPlan(apply, change) => self.saved_plan(actor, module, apply, change),
             Operation::Miss(change, apply) => self.miss(actor.checkout, module, change, apply),
@@ -136,8 +141,8 @@ impl Planner {
     }
 
     /// Plans a `rekey`. It re-encrypts every state that the actor can read, unless the state lists
-    /// a member who is missing from the actor's key file. The command fails if it has to skip any
-    /// state.
+    /// a member who is missing from the actor's key file, or that file is outdated. The command
+    /// fails if it has to skip any state.
     fn rekey(&mut self, mut actor: Actor) {
         let model = &mut self.model;
         // It is unspecified whether `rekey` needs the key of a team that has no states. If the
@@ -153,7 +158,7 @@ impl Planner {
         for (id, state) in found {
             let problem = model.problem(actor.checkout, id);
             let unlisted = problem.filter(|reason| *reason == Refusal::UnlistedReader);
-            match model.refusal(actor, id).or(unlisted) {
+            match model.write_refusal(actor, id).or(unlisted) {
                 None => model.write(actor.checkout, id, state.revision),
                 reason => refusal = reason,
             }

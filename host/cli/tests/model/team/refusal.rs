@@ -2,6 +2,7 @@
 
 use super::case::Forgery;
 use crate::refusal::Cause;
+use crate::rules::Rule;
 
 // Which of these two describes an unknown generation depends on its number.
 const HIGHER_NUMBER: &str = "keyhost.team ends at generation";
@@ -22,8 +23,10 @@ pub(crate) enum Refusal {
     Earlier,
     /// A saved plan has a generation that is no longer current.
     EarlierPlan,
-    /// For `status`, `rekey` and `retire`: the state lists a member added only in another checkout.
+    /// The state lists a member who was added only in another checkout.
     UnlistedReader,
+    /// The default branch has a generation that the checkout lacks.
+    OldBranch,
     /// A merge has to give a secret to the provider member, whose passphrase the person lacks.
     StalePassphrase,
     /// The sides of a merge may have different passphrases, and neither is known to be newer.
@@ -68,11 +71,21 @@ impl Cause for Refusal {
             Self::Earlier => &["but the current one is"],
             Self::EarlierPlan => &["of the team key, which is no longer current"],
             Self::UnlistedReader => &[UNLISTED],
+            Self::OldBranch => &["the remote's default branch has"],
             Self::StalePassphrase => &["cannot give the new secret to"],
             Self::UndecidedProvider => &["cannot tell which version has the current key of"],
             Self::Diverged => &["is not a valid update of the base key file"],
             Self::Absent => &["its backend is local, and this checkout lacks"],
             Self::Access => &["still has access"],
+        }
+    }
+
+    fn rule(self) -> Option<Rule> {
+        match self {
+            Self::Forged(_) | Self::Retired => Some(Rule::OwnMethods),
+            Self::UnlistedReader => Some(Rule::OnlyRekey),
+            Self::OldBranch => Some(Rule::CurrentCheckout),
+            _ => None,
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The seeds that every test run includes.
 
-use super::{QUICK_TEAM, TEAM, coverage};
+use super::{BRANCHES, QUICK_TEAM, TEAM, coverage};
 
 #[test]
 #[ignore = "runs a model: `make test-all`"]
@@ -113,5 +113,17 @@ fn the_access_check_agrees_with_the_oracle_and_its_steps_make_it_pass() {
         (1432, coverage::access::ONE_FILE),
         (1432, coverage::access::OTHER_BRANCH),
         (1432, coverage::access::STEPS_TWO_FILES),
+    ]);
+}
+
+#[test]
+#[ignore = "runs a model: `make test-all`"]
+fn a_checkout_writes_only_once_it_has_the_default_branchs_readers() {
+    BRANCHES.run_fixed(&[
+        (118, coverage::DROPS_READER),
+        (118, coverage::PUBLISHED_READER),
+        (157, coverage::OLD_BRANCH),
+        (157, coverage::OLD_BRANCH_BLOCK),
+        (157, coverage::OLD_BRANCH_REKEY),
     ]);
 }

@@ -4,6 +4,7 @@ mod access;
 mod forge;
 mod key_files;
 mod pull;
+mod rules;
 mod states;
 
 use std::collections::BTreeMap;
@@ -11,12 +12,13 @@ use std::path::Path;
 use std::{fs, io};
 
 use super::case::{Actor, Change, OUTSIDER, PEOPLE, RECOVERY_KEYS, Start};
-use super::commands::{self, GIT};
+use super::commands;
 use super::files::{self, CONFIGURATION};
 use super::key_file::Generation;
 use super::model::{Model, StateId};
 use super::oracle::Oracle;
 use super::plan::{Action, Launch, Stage};
+use super::refusal::Refusal;
 use crate::failure::{Checked, Counterexample, ensure};
 use crate::identities::Identities;
 use crate::model::OPERATOR;
@@ -60,6 +62,14 @@ impl World {
     }
 
     fn perform(&mut self, stage: &Stage) -> Checked {
+        let before = self.state_files(&stage.model);
+
+        // A broken rule says more than the difference from the model that it causes.
+        let outcome = self.act(stage);
+        self.check_rules(stage, &before).and(outcome)
+    }
+
+    fn act(&mut self, stage: &Stage) -> Checked {
         let Stage {
             actor,
             action,
@@ -73,7 +83,10 @@ impl World {
         match action {
             Action::Create => self.create(model)?,
             Action::Tofu(launch) => self.tofu(stage, launch)?,
-            Action::Rekey => self.expect(stage, "keyhost rekey")?,
+            Action::Rekey => {
+                let teams = Vec::from_iter(0..model.repository.teams().len());
+                self.expect_write(stage, &teams, "keyhost rekey")?;
+            }
             Action::Recover(module) => {
                 let directory = model.repository.directory(*module);
                 self.expect(stage, &format!("keyhost rekey --allow-retired {directory}"))?;
@@ -100,6 +113,7 @@ impl World {
                 self.transcript.lines.pop();
             }
             Action::Pull { from, conflicts } => self.pull(stage, *from, conflicts)?,
+            Action::Publish => self.publish(model),
             Action::Plant(plant) => self.plant(stage, plant)?,
             Action::Restore(id) => self.restore(model, *id),
         }
@@ -116,7 +130,7 @@ impl World {
             action,
             Action::Change { .. } | Action::Retire { .. } | Action::Pull { .. }
         ) {
-            self.commit();
+            self.sandbox.commit();
         }
         Ok(())
     }
@@ -155,10 +169,28 @@ impl World {
         self.transcript.check_outcome(succeeded, stage.refusal)
     }
 
-    fn commit(&self) {
-        self.sandbox.prepare(&format!(
-            "git add --all && {GIT} commit -q --allow-empty -m Update"
-        ));
+    /// Like [`Self::expect`], for a command that encrypts with the key files of `teams`. If the
+    /// checkout is outdated and there is another cause too, either may come first.
+    fn expect_write(&mut self, stage: &Stage, teams: &[usize], command: &str) -> Checked {
+        let old_branch = |team: &usize| stage.model.old_branch(stage.actor.checkout, *team);
+        let succeeded = self.shell(stage.actor, command).succeeded;
+
+        match stage.refusal.zip(teams.iter().find_map(old_branch)) {
+            Some(causes) if !succeeded => self
+                .transcript
+                .check_any_cause(&<[Refusal; 2]>::from(causes)),
+            _ => self.transcript.check_outcome(succeeded, stage.refusal),
+        }
+    }
+
+    fn publish(&mut self, model: &Model) {
+        self.transcript
+            .comment("this is now the default branch, which every checkout fetches");
+        for name in (0..model.repository.checkouts).map(files::checkout_name) {
+            let into = self.sandbox.root.join(name);
+            self.sandbox
+                .fetch_default_branch(&self.sandbox.checkout, &into);
+        }
     }
 
     fn create(&mut self, model: &Model) -> Checked {
@@ -185,7 +217,7 @@ impl World {
             let text = fs::read_to_string(&path).expect("read a configuration");
             fs::write(path, files::with_provider(&text)).expect("write a configuration");
         }
-        self.commit();
+        self.sandbox.commit();
         // Copy instead of cloning, so that the modules stay initialized. A clone would need `init`
         // later, which would also read the state of the default workspace.
         for checkout in 1..repository.checkouts {
@@ -196,7 +228,8 @@ impl World {
     }
 
     fn tofu(&mut self, stage: &Stage, launch: &Launch) -> Checked {
-        self.expect(stage, &commands::tofu(&stage.model, launch))?;
+        let team = stage.model.team_of(launch.state);
+        self.expect_write(stage, &[team], &commands::tofu(&stage.model, launch))?;
         ensure!(
             stage.refusal.is_none() || !self.transcript.changed_a_resource(),
             SideEffect,

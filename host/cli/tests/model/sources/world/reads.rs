@@ -6,6 +6,7 @@ use keyhost_secrets::message::shell_word;
 
 use super::{REVISION, World};
 use crate::failure::{Checked, ensure};
+use crate::rules::Rule;
 use crate::sources::case::{ReadFault, SOURCES, Start};
 use crate::sources::commands;
 use crate::sources::files::{self, CONSUMER};
@@ -38,7 +39,6 @@ impl World {
                         "no error names {name}"
                     );
                 }
-                Verdict::Unspecified => {}
             }
         }
         if model.sources().all(|source| self.has_read(source)) {
@@ -106,7 +106,7 @@ impl World {
             let verdict = model.verdict(start, source);
             ensure!(
                 !matches!(verdict, Verdict::Refused(_)) || !self.has_read(source),
-                MissingRefusal,
+                Broken(Rule::OwnMethods),
                 "{} read the state {}, instead of {verdict:?}",
                 SOURCES[source],
                 files::revision(model.states[source])

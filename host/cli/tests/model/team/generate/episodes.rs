@@ -119,3 +119,35 @@ fn old_branch(
         (0.5, step(there, Just(main_slot), job())),
     ])
 }
+
+/// An episode in which one checkout changes a key file, and its branch becomes the default one. The
+/// other checkout tries to write before it has fetched that, after it has, and after it has merged.
+pub(super) fn default_branch() -> impl Strategy<Value = Vec<Step>> {
+    const AHEAD: usize = 0;
+    const BEHIND: usize = 1;
+    let run = |checkout, operation| step(checkout, Just(0), Just(operation));
+    // A new member starts no generation, so the other checkout may still write.
+    let published = prop_oneof![
+        2 => Just(Change::Add(PEOPLE[3])),
+        2 => Just(Change::Remove(PEOPLE[1])),
+        1 => change(),
+    ];
+    let saved_plan = launch().prop_map(|apply| Operation::SavedPlan(apply, Change::Rotate));
+
+    steps([
+        (0.25, run(BEHIND, Operation::Change(Change::Rotate))),
+        (
+            1.0,
+            step(AHEAD, Just(0), published.prop_map(Operation::Change)),
+        ),
+        (0.6, step(AHEAD, Just(0), apply())),
+        (0.6, step(BEHIND, Just(0), apply())),
+        (1.0, run(AHEAD, Operation::Publish)),
+        (0.9, step(BEHIND, Just(0), apply())),
+        (0.6, step(BEHIND, Just(1), apply())),
+        (0.3, step(BEHIND, Just(1), saved_plan)),
+        (0.4, run(BEHIND, Operation::Rekey)),
+        (1.0, run(BEHIND, Operation::Pull(AHEAD))),
+        (1.0, step(BEHIND, Just(0), apply())),
+    ])
+}

@@ -27,7 +27,7 @@ pub(crate) enum Verb {
 impl Planner {
     pub(super) fn apply(&mut self, actor: Actor, module: usize, apply: Apply) {
         let launch = self.launch(actor, module, apply, Verb::Apply);
-        let refusal = self.model.refusal(actor, launch.state);
+        let refusal = self.model.write_refusal(actor, launch.state);
         if refusal.is_none() {
             self.model
                 .write(actor.checkout, launch.state, self.model.time);
@@ -50,7 +50,7 @@ impl Planner {
         let launch = self.launch(actor, module, apply, Verb::SavePlan);
         let team = self.model.team_of(launch.state);
         let revision = self.model.time;
-        let refusal = self.model.refusal(actor, launch.state);
+        let refusal = self.model.write_refusal(actor, launch.state);
         self.push(actor, Action::Tofu(launch), refusal);
         if refusal.is_some() {
             return;

@@ -88,7 +88,7 @@ impl World {
     fn follow(&mut self, script: &str) -> Checked {
         let output = self.transcript.run(&self.sandbox, script);
         ensure!(output.succeeded, UnexpectedFailure, "a printed step failed");
-        self.commit();
+        self.sandbox.commit();
         Ok(())
     }
 
@@ -141,7 +141,7 @@ impl World {
         access
     }
 
-    fn read(&self, path: &str) -> String {
+    pub(super) fn read(&self, path: &str) -> String {
         fs::read_to_string(self.sandbox.checkout.join(path)).unwrap_or_default()
     }
 }
