@@ -157,8 +157,6 @@ class Checkout:
         status, output = bash(script, self.row.launcher.through == "committed", cwd=self.module, env=self.environment)
         output = re.sub(r"\x1b\[[0-9;]*m|[│╷╵]", "", output)
         self.log.append(f"$ {script}\n{output}[{status}]")
-        for warning in re.findall(rf"warning: .*{OBJECTION.pattern}.*\n(?:(?:  |help: ).*\n)*", output):
-            require(warning.count("\n") <= 3 and "help: " in warning, "a warning is too long, or has no advice")
         return Run(status == 0, " ".join(output.split()))
 
     def launch(self, launcher, keyhost=True):

@@ -1,11 +1,11 @@
 """Rows for one block that serves several environments.
 
 Each state has an output with the value that tofu planned with, and its key must be that value's.
-Without `prod` in its name, a row is a correct setup, which keyhost must not refuse.
+keyhost has the value `default`, so it must refuse a row with `prod` in its name. Any other row has
+the right key, which keyhost must allow if something confirms it.
 """
 
 import json
-import re
 import shutil
 import subprocess
 from base64 import b64decode, b64encode
@@ -42,16 +42,14 @@ class Scenario(NamedTuple):
     # Commands that are right, and the one under test.
     before: str
     command: str
-    # Whether keyhost has the evidence to refuse a wrong key, and to accept the right one silently.
-    refuses: bool = True
-    is_quiet: bool = True
+    # Whether tofu's value, the plan or the state shows keyhost that its value is right.
+    is_confirmed: bool = True
     exports: str = ""
     settings: str = ""
-    encrypts_plans: bool = True
 
 
 def guess(before, command, **fields):
-    return Scenario(before, command, refuses=False, is_quiet=False, **fields)
+    return Scenario(before, command, is_confirmed=False, **fields)
 
 
 SCENARIOS = {
@@ -61,21 +59,19 @@ SCENARIOS = {
         """echo 'variable "env" {}' >variables.tf""", "echo VALUE | TF_INPUT=1 keyhost exec -- tofu apply -auto-approve"
     ),
     "plain-apply": Scenario(PLANNED, "keyhost exec -- tofu apply saved"),
-    "unencrypted-plan": guess(PLANNED, "keyhost exec -- tofu apply saved", encrypts_plans=False),
     "taint": Scenario(ENCRYPTED, "keyhost exec -- tofu taint terraform_data.a"),
     "committed-taint": Scenario(COMMITTED, "tofu taint terraform_data.a"),
     "state-mv": Scenario(ENCRYPTED, "keyhost exec -- tofu state mv terraform_data.a terraform_data.b"),
-    "rekey": Scenario(ENCRYPTED, "keyhost rekey", refuses=False),
+    "rekey": Scenario(ENCRYPTED, "keyhost rekey"),
     "rekey-tfvars": Scenario(f"{ENCRYPTED}; cp a.tfvars terraform.tfvars", "keyhost rekey"),
     "adopt": guess(APPLY, ADOPT),
     "state-encrypt": guess(APPLY, "keyhost state encrypt --in-place terraform.tfstate"),
-    "state-rotate": Scenario(ENCRYPTED, "keyhost state rotate terraform.tfstate", refuses=False),
-    "given": Scenario("", f"keyhost exec -- {APPLY}", refuses=False, exports=LEFTOVER),
-    "given-plain-apply": Scenario(PLANNED, "keyhost exec -- tofu apply saved", refuses=False, exports=LEFTOVER),
+    "state-rotate": Scenario(ENCRYPTED, "keyhost state rotate terraform.tfstate"),
+    "given": Scenario("", f"keyhost exec -- {APPLY}", exports=LEFTOVER),
+    "given-plain-apply": Scenario(PLANNED, "keyhost exec -- tofu apply saved", exports=LEFTOVER),
     "var_files": Scenario(
         "",
         f"TF_WORKSPACE=VALUE keyhost exec -- {APPLY}",
-        refuses=False,
         settings='states {\nmodule "." { var_files = ["default.tfvars"] }\n}',
     ),
 }
@@ -153,9 +149,7 @@ class Trial:
 
     def prepare(self, program):
         checkout, scenario = Checkout(self.row, self.environment, self.log), self.scenario
-        block = PROVIDERS[self.row.provider]
-        block = block if scenario.encrypts_plans else re.sub(r"plan \{.*", "", block)
-        config = f"{self.row.source.declarations}\nencryption {{\n{block}}}\n"
+        config = f"{self.row.source.declarations}\nencryption {{\n{PROVIDERS[self.row.provider]}}}\n"
         checkout.write("reader.hcl", config)
         checkout.write("keyhost.hcl", config + scenario.settings)
         checkout.write("main.tf", MODULE)
@@ -180,63 +174,60 @@ class Trial:
                 results += [f'"env":{{"value":"{key}"' in run.text.replace(" ", "")] * run.ok
         return results == [True]
 
-    def attempt(self, checkout):
-        """Runs the command, and returns whether every state then has the right key."""
+    def attempt(self, checkout, command):
+        """Runs a command, and requires the right key and no objection for whatever it writes."""
         before = checkout.stored()
-        run = checkout.shell(checkout.fill(self.scenario.command))
-        is_right = all(self.has_right_key(checkout, path) for path in checkout.stored())
-        require(not run.ok or checkout.stored() != before, "nothing was written")
-        require(run.ok or is_right and "Creating..." not in run.text, "keyhost fails after a change")
-        return run, is_right
+        run = checkout.shell(checkout.fill(command))
+        written = [path for path, data in checkout.stored().items() if data != before.get(path)]
+
+        require(all(self.has_right_key(checkout, path) for path in written), "a state has the wrong key")
+        if run.ok:
+            require(written, "nothing was written")
+            require("warning: " not in run.text, "keyhost warns, and writes a state")
+        else:
+            require("Creating..." not in run.text, "keyhost fails after a change")
+        return run
 
     def remedies(self, advice):
         """The alternatives of the advice that fit the scenario."""
         has_workspaces = "TF_WORKSPACE" in self.scenario.before + self.scenario.command
-        fitting = ["`terraform.workspace`"] if has_workspaces else ["`var_files`", "`TF_VAR_env=VALUE`"]
+        fitting = ["`terraform.workspace`"] if has_workspaces else ["`var_files`", "`TF_VAR_env=VALUE`", "--var env="]
         require(fitting[0] in advice, "there is no advice to follow")
         return [remedy for remedy in fitting if remedy in advice]
 
     def follow(self, checkout, advice, remedy):
-        path = checkout.module / "keyhost.hcl"
-        # The advice must also be a way forward under `strict`.
-        path.write_text("strict = true\n" + path.read_text())
+        """Makes the change that a remedy names, and returns the command to run then."""
         if "drop keyhost's value" in advice:
             checkout.exports = ""
+
+        if remedy == "--var env=":
+            return self.scenario.command.replace("keyhost", "keyhost --var env=VALUE")
         if remedy == "`terraform.workspace`":
+            path = checkout.module / "keyhost.hcl"
             path.write_text(path.read_text().replace("var.env", "terraform.workspace"))
         elif remedy == "`var_files`":
             checkout.declare(f'"{self.row.value}"')
-            if not self.scenario.encrypts_plans:
-                self.encrypt_plan(checkout)
         else:
             checkout.exports += " TF_VAR_env=VALUE"
-
-    def encrypt_plan(self, checkout):
-        """Follows the next advice, because `var_files` need an encrypted plan."""
-        refused = checkout.shell(self.scenario.command)
-        require(not refused.ok and "add one, and plan again" in refused.text, "there is no advice for the plan")
-        path = checkout.module / "keyhost.hcl"
-        path.write_text(path.read_text().replace("state {", "plan { method = method.aes_gcm.main }\nstate {"))
-        require(checkout.shell(checkout.fill(self.scenario.before)).ok, "the new plan fails")
+        return self.scenario.command
 
     def released_state(self, program):
-        run, is_right = self.attempt(self.prepare(program))
-        objects = OBJECTION.search(run.text)
-        require(is_right or objects, "a state silently has the wrong key")
-        require(is_right or not self.scenario.refuses, "a state has the wrong key, despite the evidence")
-        if self.row.value == "default":
+        run = self.attempt(self.prepare(program), self.scenario.command)
+        if self.row.value == "default" and self.scenario.is_confirmed:
             require(run.ok, "keyhost refuses a correct setup")
-            require(not (objects and self.scenario.is_quiet), "keyhost warns, despite the evidence")
-        if not objects:
-            require(run.ok or "decrypt" in run.text, "keyhost fails for another reason")
-            return "same key" if run.ok else "unreadable"
+            return "same key"
+
+        require(not run.ok, "keyhost uses a key that nothing confirms")
+        if not OBJECTION.search(run.text):
+            require("decrypt" in run.text, "keyhost fails for another reason")
+            return "unreadable"
+
         for remedy in self.remedies(run.text):
             checkout = self.prepare(program)
             self.log.append(f"# Following the advice: {remedy}")
-            self.follow(checkout, run.text, remedy)
-            again, is_right = self.attempt(checkout)
-            require(again.ok and is_right and not OBJECTION.search(again.text), "the advice does not work")
-        return "warned" if run.ok else "refused"
+            command = self.follow(checkout, run.text, remedy)
+            require(self.attempt(checkout, command).ok, "the advice does not work")
+        return "refused"
 
     def new_state(self):
         return self.released_state(shutil.which("keyhost"))

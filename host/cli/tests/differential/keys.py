@@ -27,6 +27,7 @@ import servers
 import table
 from checkout import (
     DIFFERENCE,
+    OBJECTION,
     Checkout,
     Failure,
     openbao,
@@ -70,36 +71,40 @@ class Trial:
             if launcher.migrate_from == "opentofu":
                 (checkout.module / "encryption.tf").unlink()
         if launcher.migrate_to and not program:
-            checkout.configure_keyhost(
-                pbkdf2('"old"') if launcher.migrate_to == METHOD else checkout.fixed_block(expected)
-            )
+            checkout.configure_keyhost(pbkdf2('"old"'))
             require(checkout.launch(Launcher()).ok, "keyhost fails with a fixed key")
-            if launcher.migrate_to == METHOD:
-                checkout.configure_tofu()
-                return checkout
+            checkout.configure_tofu()
+            return checkout
         checkout.configure_keyhost(checkout.block)
         if launcher.through == "committed":
             printed = checkout.shell("keyhost init --print hcl >../block", "mv ../block encryption.tf")
             require(printed.ok, "keyhost prints no block")
         return checkout
 
-    def attempt(self, checkout, expected, launcher=None):
+    def needs_value(self, checkout):
+        """Whether `rekey` gives a state its first key, which a variable selects, without an option or `var_files`."""
+        adopts = self.launcher.rekey and self.launcher.migrate_from == "unencrypted"
+        return adopts and "var.env" in checkout.block and not (checkout.options or checkout.is_declared)
+
+    def attempt(self, checkout, expected):
         """Requires OpenTofu's key without a warning, or a refusal before any change, which it returns."""
         before, revision = checkout.stored(), checkout.revision
-        run = checkout.launch(launcher or self.launcher)
+        run = checkout.launch(self.launcher)
+        needs_value = self.needs_value(checkout)
         if not run.ok:
             changed = checkout.stored() != before or re.search(r"(Creating|Modifying)\.\.\.", run.text)
             require(not changed, "keyhost fails after a change")
-            require(DIFFERENCE in run.text, "keyhost fails without naming a difference")
+            require(OBJECTION.search(run.text), "keyhost fails without naming a difference")
             require("the long passphrase" not in run.text, "the refusal shows the passphrase")
-            require(self.row.source.unreadable or checkout.key_without_tofu() != expected, "refused without a conflict")
+            is_unknown = needs_value or self.row.source.unreadable
+            require(is_unknown or checkout.key_without_tofu() != expected, "refused without a conflict")
             checkout.revision = revision
             return run.text
         key = checkout.key(expected)
         require(key == expected, f"wrong key: OpenTofu selects {expected}, and keyhost {key}")
         require(checkout.stored() != before, "nothing was written")
-        in_doubt = self.row.source.unreadable and before and not (checkout.options or checkout.is_declared)
-        require(in_doubt or DIFFERENCE not in run.text, "keyhost warns although it selects OpenTofu's key")
+        require(not needs_value, "rekey uses a variable that nothing confirms")
+        require(not OBJECTION.search(run.text), "keyhost objects, but writes")
         if self.launcher.migrate_to:
             checkout.configure_tofu()
             require(checkout.launch(self.launcher, keyhost=False).ok, "plain tofu fails after leaving keyhost")
@@ -107,10 +112,13 @@ class Trial:
 
     def remedies(self, refusal, key):
         """Yields each alternative that the advice offers, as a kind of change and its text."""
-        advice = refusal.partition(DIFFERENCE)[2].partition("help:")[2]
+        advice = OBJECTION.split(refusal, maxsplit=1)[1].partition("help:")[2]
         value = self.row.source.spelling.replace("VALUE", key)
         url = self.environment[f"URL_{key}"]
-        require(not re.search("KEYHOST_VAR_|--var|--config", advice), "the advice turns off the comparison")
+        if self.launcher.rekey and "--var env=" in advice:
+            yield "options", f"--var env={shlex.quote(value)}"
+        else:
+            require(not re.search("KEYHOST_VAR_|--var|--config", advice), "the advice turns off the comparison")
         if "`var_files`" in advice:
             yield "var_files", f'"{key}"' if value == key else value
         if found := re.search(r"`(TF_VAR_\w+)=VALUE`", advice):
@@ -122,8 +130,6 @@ class Trial:
             yield "arn", key
         if found := re.search(r"start keyhost with the same (\w+)", advice):
             yield "exports", f"{found[1]}={url if found[1].endswith('ADDR') else key}"
-        if found := re.search(r"run `[^`]* rekey [^`]*(--migrate-\w+ \w+)[^`]*` instead", advice):
-            yield "rekey", found[1]
 
     def new_state(self):
         expected = self.reference_key()
@@ -137,10 +143,7 @@ class Trial:
             if index:
                 checkout = self.prepare(expected)
             self.log.append(f"# Following the advice: {text}")
-            launcher = self.launcher
-            if kind == "rekey":
-                checkout.options, launcher = text, self.everyday._replace(rekey=True)
-            elif kind == "var_files":
+            if kind == "var_files":
                 checkout.declare(text)
             elif kind == "arn":
                 checkout.configure_keyhost(checkout.fixed_block(text))
@@ -148,7 +151,7 @@ class Trial:
                 checkout.configure_keyhost(openbao(text))
             else:
                 setattr(checkout, kind, text)
-            require(not self.attempt(checkout, expected, launcher), f"still refused with {text}")
+            require(not self.attempt(checkout, expected), f"still refused with {text}")
         return "refused"
 
     def released_state(self, program):
@@ -168,19 +171,18 @@ class Trial:
             checkout.configure_keyhost(with_fallback(checkout.block, checkout.fixed_block(key)))
             require(not self.attempt(checkout, expected), "refused with the old key as a fallback")
             return "migrated"
+        if key != expected and not self.row.source.unreadable:
+            # tofu is known to select another key, whichever one the state has.
+            require(not run.ok and DIFFERENCE in run.text, f"OpenTofu selects {expected}, but keyhost keeps {key}")
+            require(checkout.stored() == before, "keyhost fails after a change")
+            return "refused"
         require(run.ok, "keyhost cannot update the released program's state")
         require(checkout.key(key) == key, "keyhost switched keys")
-        warnings, commands = run.text.count(DIFFERENCE), len(launcher.commands)
-        if launcher.through != "committed":
-            # exec repeats each warning last.
-            warnings /= 2
-        allowed = [commands] if key != expected else [0, commands] if self.row.source.unreadable else [0]
-        require(warnings in allowed, f"{warnings} warnings, where OpenTofu selects {expected} and the state has {key}")
+        require(not OBJECTION.search(run.text), "keyhost objects, but writes")
         if launcher.migrate_to:
-            if launcher.migrate_to == METHOD:
-                checkout.configure_tofu()
+            checkout.configure_tofu()
             self.attempt(checkout, expected)
-        return "warned" if warnings else "same key"
+        return "same key"
 
 
 TABLES = {"opentofu": table, "environments": environments, "mistakes": mistakes}

@@ -88,13 +88,20 @@ class Selection(NamedTuple):
         """Whether each command needs the right value from the operator."""
         return bool(self.exports or self.options)
 
+    @property
+    def is_secret(self):
+        return self.expression == "var.secret"
+
 
 VARIABLE = 'variable "env" { default = "dev" }\n'
 SECRET = 'variable "secret" { sensitive = true }\n'
 VAR_FILES = 'states {\nmodule "app" {\nbackend_config = ["env/*.tfbackend"]\nvar_files = ["env/*.tfvars"]\n}\n}\n'
 SELECTIONS = {
     "directory": Selection(
-        MODULES, '"VALUE"', ("config", "equal-config", "method", "attributes"), has_own_configurations=True
+        MODULES,
+        '"VALUE"',
+        ("config", "equal-config", "method", "attributes", "plaintext", "old-branch"),
+        has_own_configurations=True,
     ),
     # Both configurations have the same text.
     "directory-name": Selection(MODULES, "basename(abspath(path.module))", ("config",), has_own_configurations=True),
@@ -136,12 +143,20 @@ SELECTIONS = {
 class Mistake(NamedTuple):
     exports: str = ""
     settings: str = ""
+    # A command that runs first, in production's module.
+    before: str = ""
     omits_value: bool = False
     switches: bool = False
     is_correct: bool = False
 
 
 ONE_VAR_FILE = 'states {\nmodule "app" { var_files = ["env/dev.tfvars"] }\n}\n'
+COMMIT_ALL = "git add --all; git -c user.name=test -c user.email=test@example.com commit --quiet -m Update"
+OLD_BRANCH = (
+    f"cd $ROOT; {COMMIT_ALL}; keyhost --config team.hcl team remove --revoked safe; {COMMIT_ALL}; "
+    "git update-ref refs/remotes/origin/main HEAD; git reset --quiet --hard HEAD~"
+)
+DECRYPT = "cp $ROOT/plain.json {state}"
 MISTAKES = {
     "correct": Mistake(is_correct=True),
     # Another file with production's block and its own token, as for a CI job.
@@ -159,6 +174,10 @@ MISTAKES = {
     "ignored-value": Mistake(settings=ONE_VAR_FILE),
     # The module is left in the development workspace or location.
     "switched": Mistake(switches=True),
+    # Someone has put an unencrypted state in the backend.
+    "plaintext": Mistake(before=DECRYPT),
+    # The default branch has removed a reader from production's key file.
+    "old-branch": Mistake(before=OLD_BRANCH),
 }
 
 
@@ -189,7 +208,6 @@ class Command(NamedTuple):
 
 
 DELETE = "rm {state}"
-DECRYPT = "cp $ROOT/plain.json {state}"
 PLAN = "{tofu} plan {arguments} -out=saved"
 COMMIT = "{keyhost} init --print hcl >block; mv block encryption.tf"
 NO_WORKSPACE = "rm -r terraform.tfstate.d .terraform"
@@ -224,7 +242,7 @@ class Row(NamedTuple):
     provider_name: str
     selection_name: str
     command_name: str
-    # `lenient` or `strict`, and then `-recovery` if the command has `--recovery-identity`.
+    # `recovery` if the command has `--recovery-identity`, and otherwise `usual`.
     mode: str
     mistake_name: str
 
@@ -248,12 +266,8 @@ class Row(NamedTuple):
         return MISTAKES[self.mistake_name]
 
     @property
-    def is_strict(self):
-        return self.mode.startswith("strict")
-
-    @property
     def recovers(self):
-        return self.mode.endswith("recovery")
+        return self.mode == "recovery"
 
     def twin(self):
         twin = self._replace(mistake_name="correct")
@@ -269,6 +283,10 @@ class Row(NamedTuple):
             return command.applies_saved_plan or command.is_rewrite
         if self.mistake_name == "equal-config":
             return not (command.covers_all or command.gives_first_key or self.recovers)
+        if self.mistake_name == "plaintext":
+            return not command.gives_first_key
+        if self.mistake_name == "old-branch":
+            return self.provider_name == "team"
         if self.mistake_name == "attributes":
             # A committed block has no provider of that name.
             return COMMIT not in command.before
@@ -284,20 +302,19 @@ def rows():
     creations = ("workspace-new", "workspace-or-create", "workspace-by-plan", "workspace-from-file")
     others = [name for name in COMMANDS if name not in creations]
     parts = (
-        (["program"], plain, ("first-apply", "rekey", *updates), ["strict"]),
-        (["program"], ("directory", "var_files", "tfvars"), others, ["strict"]),
-        (["program"], (*main, "tfvars"), updates, ["lenient"]),
-        (("network", "chained-program"), ("directory", "var_files", "tfvars"), ("saved-plan", "rekey"), ["strict"]),
-        (["age"], (*main, "tfvars"), updates, ["strict"]),
-        (["team"], main, ("first-apply", "first-saved-plan", "state-push", "state-encrypt"), ["strict"]),
-        (["team-program"], ("directory", "var_files", "tfvars"), ("saved-plan", "rekey-all"), ["lenient"]),
-        (["username"], ("TF_VAR", "tfvars"), ("first-apply", "taint", "state-encrypt"), ("lenient", "strict")),
-        (["team"], (*main, "workspace", "KEYHOST_VAR"), updates, ["strict-recovery"]),
-        (["team"], main, ("saved-plan", "rekey-all"), ["lenient-recovery"]),
-        (["program"], ("directory", "var_files", "tfvars"), ("saved-plan", "rekey"), ["strict-recovery"]),
-        (["passphrase"], secret, ("first-apply", "apply", "rekey-all"), ("strict", "strict-recovery")),
-        (("program", "team"), ["workspace"], creations, ("lenient", "strict")),
-        (["team"], ["TF_VAR"], ("workspace-new", "workspace-from-file"), ["strict"]),
+        (["program"], plain, ("first-apply", "rekey", *updates), ["usual"]),
+        (["program"], ("directory", "var_files", "tfvars"), others, ["usual"]),
+        (("network", "chained-program"), ("directory", "var_files", "tfvars"), ("saved-plan", "rekey"), ["usual"]),
+        (["age"], (*main, "tfvars"), updates, ["usual"]),
+        (["team"], main, ("first-apply", "first-saved-plan", "state-push", "state-encrypt"), ["usual"]),
+        (["team-program"], ("directory", "var_files", "tfvars"), ("saved-plan", "rekey-all"), ["usual"]),
+        (["username"], ("TF_VAR", "tfvars"), ("first-apply", "taint", "state-encrypt"), ["usual"]),
+        (["team"], (*main, "workspace", "KEYHOST_VAR"), updates, ["recovery"]),
+        (["team"], ["directory"], ("committed-apply", *updates), ["usual"]),
+        (["program"], ("directory", "var_files", "tfvars"), ("saved-plan", "rekey"), ["recovery"]),
+        (["passphrase"], secret, ("first-apply", "apply", "rekey-all"), ("usual", "recovery")),
+        (("program", "team"), ["workspace"], creations, ["usual"]),
+        (["team"], ["TF_VAR"], ("workspace-new", "workspace-from-file"), ["usual"]),
     )
     table = []
     for part in parts:
@@ -311,22 +328,25 @@ def rows():
 
 def sample():
     names = (
-        "program/tfvars/taint/strict/forgotten",
-        "program/tfvars/apply/lenient/TF_VAR",
-        "network/tfvars/saved-plan/strict/forgotten",
-        "team/TF_VAR/saved-plan/strict-recovery/forgotten",
-        "team-program/var_files/saved-plan/lenient/switched",
-        "program/var_files/saved-plan/lenient/switched",
-        "program/directory-name/taint/strict/config",
-        "network/var_files/rekey/strict/config",
-        "program/directory/apply/strict/attributes",
-        "program/tfvars/rekey/strict/TF_VAR",
-        "username/TF_VAR/first-apply/strict/forgotten",
-        "team/TF_VAR/rekey-all/strict-recovery/one-var-file",
-        "team/workspace/workspace-new/lenient/method",
-        "team/workspace/workspace-new/strict/attributes",
-        "team/workspace/workspace-or-create/strict/config",
-        "team/workspace/workspace-by-plan/strict/config",
+        "program/tfvars/taint/usual/forgotten",
+        "program/tfvars/apply/usual/TF_VAR",
+        "network/tfvars/saved-plan/usual/forgotten",
+        "team/TF_VAR/saved-plan/recovery/forgotten",
+        "team-program/var_files/saved-plan/usual/switched",
+        "program/var_files/saved-plan/usual/switched",
+        "program/directory-name/taint/usual/config",
+        "network/var_files/rekey/usual/config",
+        "program/directory/apply/usual/attributes",
+        "program/tfvars/rekey/usual/TF_VAR",
+        "username/TF_VAR/first-apply/usual/forgotten",
+        "team/TF_VAR/rekey-all/recovery/one-var-file",
+        "team/workspace/workspace-new/usual/method",
+        "team/workspace/workspace-new/usual/attributes",
+        "team/workspace/workspace-or-create/usual/config",
+        "team/workspace/workspace-by-plan/usual/config",
+        "team/directory/apply/usual/plaintext",
+        "team/directory/apply/usual/old-branch",
+        "age/TF_VAR/taint/usual/TF_VAR",
     )
     mistaken = [Row(*name.split("/")) for name in names]
     return list(dict.fromkeys(each for row in mistaken for each in (row.twin(), row)))

@@ -1,99 +1,90 @@
-"""The one outcome that docs/reference/key-decisions.md gives each row of mistakes.py."""
+"""The one outcome that docs/reference/key-decisions.md gives each row of mistakes.py.
 
-from mistakes import ONE_VAR_FILE, S3
+1. A module reads and writes only with the methods that its own keyhost.hcl names.
+2. Only `rekey` changes who can read a state.
+3. A state gets a key only if keyhost is sure. No command warns and goes on.
+4. A checkout that lacks a removal does not write.
 
-# After the first three, each state has the key of its own environment.
-QUIET, WARNED, REFUSED = "same key", "warned", "refused"
-WRONG_WARNED, WRONG_SILENT = "wrong+warns", "wrong+quiet"
+So a mistake is refused, unless it has no effect, or nothing shows keyhost that it is one.
+"""
+
+from mistakes import ONE_VAR_FILE
+
+# After the first two, each state has the key of its own environment.
+ALLOWED, REFUSED, UNDETECTED = "same key", "refused", "undetected"
+
+# The mistakes that are refused whatever the provider and the command are, each with its rule.
+ALWAYS_REFUSED = {"plaintext": 1, "method": 1, "config": 3, "attributes": 3, "old-branch": 4}
 
 
 def expected(row):
-    return for_correct_setup(row) if row.mistake.is_correct else for_mistake(row)
-
-
-def doubt(row):
-    """A warning, which `strict` turns into a refusal."""
-    return REFUSED if row.is_strict else WRONG_WARNED
-
-
-def unnoticed(row):
-    """keyhost has no doubt about the inputs. Under `exec`, it still warns if the recipients change."""
-    changes_recipients = row.provider.type == "age" and not row.command.is_rewrite
-    return WRONG_WARNED if changes_recipients else WRONG_SILENT
-
-
-def for_correct_setup(row):
-    """keyhost is quiet, unless the operator gives it a value that it cannot check."""
-    command = row.command
-    if not row.selection.is_manual or row.selection.expression == "var.secret":
-        return QUIET
-    if command.is_rewrite and (command.gives_first_key or row.recovers):
-        return REFUSED if row.is_strict else WARNED
-    if command.is_rewrite and row.provider.is_opaque:
-        return WARNED
-    if row.selection_name == "KEYHOST_VAR" and row.is_strict and row.recovers and not command.takes_variables:
-        # The value is for keyhost alone, and no state confirms it during a recovery.
+    if row.mistake_name in ALWAYS_REFUSED:
         return REFUSED
-    return QUIET
+    if row.mistake.is_correct or has_no_effect(row):
+        return for_right_key(row)
+    return REFUSED if is_stopped_by_stored_data(row) or is_in_doubt(row) else UNDETECTED
 
 
-def for_mistake(row):
-    mistake, command, provider = row.mistake_name, row.command, row.provider
-    if mistake == "method":
-        return REFUSED if provider.type == "team" else doubt(row)
-    if mistake == "switched":
-        # `rekey` finds each state's key itself.
-        return QUIET if " rekey" in command.line else REFUSED
-    if mistake == "KEYHOST_VAR" and row.selection_name == "var_files":
-        # They override any other value.
-        return QUIET
-    if S3 in command.before and mistake not in ("config", "attributes"):
-        # The variables of a new workspace's empty state are not checked.
-        return WRONG_SILENT
-    if row.mistake.settings == ONE_VAR_FILE and command.applies_saved_plan and not provider.is_opaque:
-        # The plan has other readers than the `var_files` select.
-        return REFUSED
-    if mistake == "ignored-value":
-        # The starting configuration has production's key, which can decrypt the state.
-        return doubt(row)
-
-    decrypts_both = provider.is_opaque or provider.type == "age" or row.recovers
-    if not (decrypts_both or command.gives_first_key):
-        return REFUSED
-    if mistake in ("config", "attributes"):
-        return doubt(row)
-    if mistake == "secret":
-        # Only its use for several states suggests that a secret is wrong.
-        return WRONG_WARNED if command.covers_all else WRONG_SILENT
-    if row.selection_name == "option" and mistake == "TF_VAR":
-        # `--var` overrides the leftover, but applies to every state that the command covers.
-        return WRONG_WARNED if command.covers_all else for_correct_setup(row)
-    return for_wrong_value(row)
+def has_no_effect(row):
+    """Whether a source with a higher precedence selects the right key despite the mistake."""
+    if row.mistake.switches:
+        # `rekey` finds each state's location itself.
+        return " rekey" in row.command.line
+    return (row.selection_name, row.mistake_name) in (("var_files", "KEYHOST_VAR"), ("option", "TF_VAR"))
 
 
-def for_wrong_value(row):
-    """keyhost's `var.env` is `dev`, and no failure to decrypt stops the write."""
-    mistake, command, selection = row.mistake_name, row.command, row.selection
-    is_for_keyhost = mistake in ("KEYHOST_VAR", "one-var-file")
-    seems_confirmed = row.provider.is_opaque and not (row.recovers or command.gives_first_key)
+def for_right_key(row):
+    """Rule 3 also refuses the right key, if keyhost cannot know that it is."""
+    command, selection = row.command, row.selection
+    if not selection.is_manual or selection.is_secret:
+        return ALLOWED
 
-    if command.takes_variables or (command.is_rewrite and selection.has_tfvars):
-        # keyhost sees that tofu has another value.
-        return doubt(row) if is_for_keyhost or seems_confirmed else REFUSED
-    if mistake == "forgotten" or (mistake == "KEYHOST_VAR" and row.selection_name == "TF_VAR"):
-        return doubt(row)
-    if mistake == "one-var-file":
-        # `var_files` apply to every workspace.
-        return WRONG_WARNED if row.recovers and command.covers_all else unnoticed(row)
     if command.is_rewrite:
-        return WRONG_WARNED if seems_confirmed else doubt(row)
+        is_confirmed = not (row.provider.is_opaque or row.recovers or command.gives_first_key)
+        names_one_value = selection.options and not command.covers_all
+        return ALLOWED if is_confirmed or names_one_value else REFUSED
 
-    if mistake == "KEYHOST_VAR":
-        # keyhost cannot see tofu's value.
-        if row.is_strict and (row.recovers or not row.provider.is_opaque):
-            return REFUSED
-        return WRONG_WARNED if selection.has_tfvars else WRONG_SILENT
-    if selection.has_tfvars:
-        return WRONG_WARNED if seems_confirmed else REFUSED
-    # Both programs have the same wrong value. tofu notices if its plan has another.
-    return REFUSED if command.applies_saved_plan else unnoticed(row)
+    # No state confirms keyhost's value during a recovery.
+    return REFUSED if hides_tofus_value(row) and row.recovers else ALLOWED
+
+
+def hides_tofus_value(row):
+    """A command that takes no variables shows only `TF_VAR_env`, and only if no file overrides that."""
+    return not row.command.takes_variables and (row.selection.has_tfvars or row.selection_name == "KEYHOST_VAR")
+
+
+def is_stopped_by_stored_data(row):
+    """Whether the state or the saved plan keeps the development key from being used.
+
+    By rule 1, it must decrypt them. An age block does, but by rule 2 may not change their readers.
+    """
+    command = row.command
+    if command.applies_saved_plan and not row.provider.is_opaque:
+        return True
+    return not (row.provider.is_opaque or row.recovers or command.gives_first_key)
+
+
+def is_in_doubt(row):
+    """Whether rule 3 finds a contradiction, or an unknown that nothing settles."""
+    mistake, command, selection = row.mistake_name, row.command, row.selection
+    if row.mistake.switches:
+        # The plan or the file belongs to another location.
+        return True
+    if selection.is_secret:
+        # Only its use for several states suggests that a secret is wrong.
+        return command.covers_all
+    if command.is_rewrite:
+        # Only `var_files` give a rewrite a value that needs no confirmation.
+        return row.mistake.settings != ONE_VAR_FILE
+    if command.takes_variables or mistake == "forgotten":
+        # keyhost sees tofu's other value, or has only a default.
+        return True
+
+    if hides_tofus_value(row):
+        # For an opaque block, only a default or a contradiction is a doubt.
+        return row.recovers or not row.provider.is_opaque
+    if mistake == "TF_VAR":
+        # Both programs have the same wrong value. tofu notices if its plan has another.
+        return command.applies_saved_plan
+    # tofu has the operator's `TF_VAR_env`, unless the `var_files` have taken its place.
+    return not row.mistake.omits_value

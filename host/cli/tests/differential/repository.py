@@ -143,8 +143,7 @@ class Repository:
             self.run_correctly(COMMANDS["apply"].line, name)
 
     def add_settings(self, text):
-        """Changes only production's configuration, whose `strict` must apply even if it is passed over."""
-        path = self.root / ("prod/keyhost.hcl" if self.row.selection.has_own_configurations else "keyhost.hcl")
+        path = self.root / "keyhost.hcl"
         path.write_text(text + path.read_text())
 
     def run(self, line, name="prod", mistake=MISTAKES["correct"], options=""):
@@ -248,24 +247,26 @@ class Trial:
         require(before.keys() <= after.keys(), "a state is lost")
 
         written = [path for path in after if after[path] != before.get(path)]
-        warns = "warning: " in output
+        require(status or "warning: " not in output, "keyhost warns, and goes on")
         if any(repository.key(after[path]) not in path for path in written):
-            return promises.WRONG_WARNED if warns else promises.WRONG_SILENT
+            return promises.UNDETECTED
         if status:
             require(not re.search(r"(Creating|Modifying|Destroying)\.\.\.", output), "keyhost fails after a change")
+            require(not any("prod" in path for path in written), "keyhost fails, but writes production's state")
             return promises.REFUSED
         require(any("prod" in path for path in written), "production's state was not written")
-        return promises.WARNED if warns else promises.QUIET
+        return promises.ALLOWED
 
     def new_state(self):
         row = self.row
         steps = row.command.before
         if row.mistake.switches:
             steps += ("{tofu} " + row.selection.layout.switch.replace("VALUE", "dev"),)
+        if row.mistake.before:
+            steps += (row.mistake.before,)
         repository = Repository(row, self.environment, self.log, self.prepared(steps))
-        repository.add_settings(row.mistake.settings)
-        if row.is_strict:
-            repository.add_settings("strict = true\n")
+        if row.mistake.settings:
+            repository.add_settings(row.mistake.settings)
 
         outcome = self.outcome(repository)
         expected = promises.expected(row)

@@ -150,6 +150,7 @@ class Launcher(NamedTuple):
     # How tofu reaches keyhost: `exec`, keyhost's `shim`, or a `committed` block.
     through: str = "exec"
     migrate_from: str = ""
+    # Only `rekey` has this option.
     migrate_to: str = ""
     rekey: bool = False
 
@@ -169,8 +170,6 @@ LAUNCHERS = {
     "from-unencrypted": SCRIPT._replace(migrate_from="unencrypted"),
     "from-method": SCRIPT._replace(migrate_from=METHOD),
     "from-opentofu": SCRIPT._replace(migrate_from="opentofu"),
-    "to-method": SCRIPT._replace(migrate_to=METHOD),
-    "to-opentofu": SCRIPT._replace(migrate_to="opentofu"),
 }
 REKEY = {
     "rekey-from-unencrypted": Launcher(migrate_from="unencrypted", rekey=True),
