@@ -180,13 +180,6 @@ pub(crate) enum Command {
     Completions(Completions),
     /// Print the manual page
     Man,
-    /// Alias for the commands of terraform-provider-keyhost
-    #[command(hide = true)]
-    Terraform {
-        /// The plugin's command
-        #[arg(value_parser = ["dev-overrides", "docs"])]
-        command: String,
-    },
 }
 
 #[derive(Args)]

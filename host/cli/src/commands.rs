@@ -24,7 +24,6 @@ mod rekey;
 mod state;
 mod status;
 pub(crate) mod team;
-mod terraform;
 
 use crate::cli::{Cli, Command};
 use crate::{advice, color};
@@ -59,7 +58,6 @@ pub(crate) fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Componentize(command) => componentize::run(command),
         Command::Completions(command) => completions::run(command),
         Command::Differences => differences::run(),
-        Command::Terraform { command } => terraform::run(global, command),
         Command::Man => man::run(),
     }
 }

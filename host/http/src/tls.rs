@@ -3,6 +3,7 @@
 use std::sync::{Arc, LazyLock};
 
 use keyhost_secrets::secret::Secret;
+use keyhost_secrets::text;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::{self, WebPkiSupportedAlgorithms};
@@ -95,13 +96,14 @@ fn certificates(pem: &Secret, role: &str) -> Result<Vec<CertificateDer<'static>>
 
 /// Removes the byte order marks and indentation that editors and heredocs add.
 fn normalize(pem: &Secret) -> Zeroizing<Vec<u8>> {
-    let lines: Vec<_> = pem
-        .expose()
-        .split(|byte| *byte == b'\n')
-        .map(|line| line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line))
-        .map(|line| line.trim_ascii())
+    // The caller reports anything that is not text as not being PEM.
+    let text = text::decode(pem.expose()).unwrap_or_default();
+    // Concatenated files each bring their own mark.
+    let lines: Vec<_> = text
+        .lines()
+        .map(|line| line.trim_start_matches('\u{feff}').trim())
         .collect();
-    Zeroizing::new(lines.join(&b'\n'))
+    Zeroizing::new(lines.join("\n").into_bytes())
 }
 
 #[derive(Debug)]

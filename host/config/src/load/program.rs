@@ -3,6 +3,7 @@
 
 mod filter;
 
+use std::env;
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, BufRead, ErrorKind, IsTerminal, Read, Write};
@@ -59,7 +60,10 @@ pub fn not_started(program: &OsStr, error: io::Error) -> io::Error {
     let is_bare_name = program
         .to_str()
         .is_some_and(|program| !program.contains('/'));
-    if error.kind() == ErrorKind::PermissionDenied && is_bare_name && !is_installed(program) {
+    // `is_installed` would miss a file that is not executable, for which the error is right.
+    let path = env::var_os("PATH").unwrap_or_default();
+    let exists = env::split_paths(&path).any(|directory| directory.join(program).exists());
+    if error.kind() == ErrorKind::PermissionDenied && is_bare_name && !exists {
         Errno::NOENT.into()
     } else {
         error

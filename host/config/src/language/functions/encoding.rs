@@ -38,7 +38,6 @@ pub(super) fn base64encode(arguments: &[Value]) -> Result<Value> {
     Ok(STANDARD.encode(text).into())
 }
 
-/// Encodes for a query string, where a space is `+`.
 /// Everything but the unreserved characters of RFC 3986, as in Go's `url.QueryEscape`.
 const ESCAPED_IN_QUERY: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-')
@@ -46,6 +45,7 @@ const ESCAPED_IN_QUERY: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'.')
     .remove(b'~');
 
+/// Encodes for a query string, where a space is `+`.
 pub(super) fn urlencode(arguments: &[Value]) -> Result<Value> {
     let [text] = strings(arguments)?;
     spend(STEP / 8 * text.len())?;

@@ -2,6 +2,7 @@
 
 use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::secret::Secret;
+use keyhost_secrets::text;
 use ring::rand::SystemRandom;
 use ring::signature::{RsaEncoding, RsaKeyPair};
 use rustls::pki_types::PrivateKeyDer;
@@ -19,18 +20,16 @@ impl RsaKey {
         let invalid =
             |cause: Message| Error::Configuration(message!("{name} ", then = cause).to_string());
 
-        if memchr::memmem::find(pem.expose(), b"ENCRYPTED").is_some() {
+        // Anything that is not text is reported below, as not being PEM.
+        let text = text::decode(pem.expose()).unwrap_or_default();
+        if text.contains("ENCRYPTED") {
             return Err(invalid(message!(
                 "is encrypted",
                 help = "read it through a variable whose `command` decrypts it, such as `openssl pkey -in FILE`"
             )));
         }
 
-        let pem = pem
-            .expose()
-            .strip_prefix(b"\xef\xbb\xbf")
-            .unwrap_or(pem.expose());
-        if pem.trim_ascii_start().starts_with(b"{") {
+        if text.trim_start().starts_with('{') {
             return Err(invalid(message!(
                 "is JSON",
                 help = "pass the PEM inside it, as in `private_key = jsondecode(file(PATH)).private_key`"
@@ -39,7 +38,6 @@ impl RsaKey {
 
         // Normalize the lines: a key in HCL is often indented, and a key copied from JSON has a
         // literal `\n` for each line break.
-        let text = str::from_utf8(pem).unwrap_or_default();
         let lines: Vec<_> = text
             .lines()
             .flat_map(|line| line.split("\\n"))

@@ -197,6 +197,7 @@ impl Client {
             config: self.config.clone(),
             caller: self.caller.clone(),
             operation,
+            reads_messages: true,
         };
         match self.exchange(&request, payload) {
             Ok((Response::Declined, _)) => Ok(None),

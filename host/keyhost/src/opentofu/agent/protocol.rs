@@ -58,6 +58,10 @@ pub(crate) struct AgentRequest {
     pub(crate) config: PathBuf,
     pub(crate) caller: Caller,
     pub(crate) operation: Operation,
+    /// Always true. The agent of 0.11 sends its errors in another form without it, and may be
+    /// running during an upgrade.
+    #[serde(default)]
+    pub(crate) reads_messages: bool,
 }
 
 /// An operation that a client requests. The `String` of a key operation, and of

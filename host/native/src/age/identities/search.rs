@@ -270,6 +270,6 @@ fn help_for_ignored_key() -> Option<String> {
             "`keyhost exec` hides {KEYS_VARIABLE} from its command; set {FILE_VARIABLE} or {COMMAND_VARIABLE} instead"
         ))
     } else {
-        None
+        sops::undecodable_file()
     }
 }

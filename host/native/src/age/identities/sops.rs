@@ -8,7 +8,7 @@ use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 
 use age::{pq, x25519};
-use keyhost_secrets::{env_path, file};
+use keyhost_secrets::{env_path, file, shown_text};
 use zeroize::Zeroizing;
 
 use super::{MAXIMUM_FILE_SIZE, PrivateKey, Prompt};
@@ -33,6 +33,15 @@ pub(super) fn keys() -> Vec<PrivateKey> {
         .flatten()
         .flat_map(|bytes| plain_keys(bytes))
         .collect()
+}
+
+/// Describes a key file that is not text, and whose keys were therefore not tried.
+pub(super) fn undecodable_file() -> Option<String> {
+    let paths = [env_path::get("SOPS_AGE_KEY_FILE"), default_file()];
+    paths.into_iter().flatten().find_map(|path| {
+        let error = text::decode(&read(path.clone())?).err()?;
+        Some(format!("{} was skipped: {error}", shown_text::path(&path)))
+    })
 }
 
 fn default_file() -> Option<PathBuf> {

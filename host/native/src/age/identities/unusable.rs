@@ -42,14 +42,14 @@ impl From<String> for Unusable {
     }
 }
 
-/// Recovers the `Unusable` that a passphrase-protected SSH key passes through the `age` crate as an
-/// I/O error.
 impl From<io::Error> for Unusable {
     fn from(error: io::Error) -> Self {
         Self::Other(error.explain())
     }
 }
 
+/// Recovers the `Unusable` that a passphrase-protected SSH key passes through the `age` crate as an
+/// I/O error.
 impl From<DecryptError> for Unusable {
     fn from(error: DecryptError) -> Self {
         let own = match &error {
