@@ -14,9 +14,9 @@ rm -rf $MYPYPATH
 make --silent -C guest-providers/pbkdf2-python toolchain
 mkdir -p $MYPYPATH
 cp -R wit guest-providers/templates/wit $MYPYPATH
-sed 's/{{world}}/kms-provider-v2-plugin/; s|// import|import|' guest-providers/templates/python/common/wit/project.wit >$MYPYPATH/wit/project.wit
+sed 's/{{world}}/kms-provider-v2-plugin; include kdf-key-provider-plugin/; s|// import|import|' guest-providers/templates/python/common/wit/project.wit >$MYPYPATH/wit/project.wit
 guest-providers/pbkdf2-python/.venv/bin/componentize-py --wit-path $MYPYPATH/wit --world project bindings $MYPYPATH
-cp guest-providers/templates/python/kms-v2/keyhost-sdk/*.py $MYPYPATH
+cp guest-providers/templates/python/{kms-v2,network}/keyhost-sdk/*.py $MYPYPATH
 
 status=0
 files '*.py' | xargs -r ruff check --no-cache || status=1

@@ -29,7 +29,7 @@ show_refusal() {
 say "1. pbkdf2.wasm is a WebAssembly component that implements OpenTofu's pbkdf2 key provider." \
     "   The compliance suite runs its test cases, generated blocks and hostile metadata." \
     "   Its test block has only 200,000 iterations, to save time."
-show "keyhost compliance pbkdf2.wasm --strict"
+show "keyhost compliance pbkdf2.wasm"
 
 say "2. A configuration loads the component by path, and pins its digest."
 cat >keyhost.hcl <<'END'

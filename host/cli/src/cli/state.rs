@@ -89,6 +89,10 @@ pub(crate) struct StateEncrypt {
     pub(crate) files: StateFiles,
     #[command(flatten)]
     pub(crate) destination: Destination,
+    /// Confirm, without a prompt, that a replaced file may get further age recipients or recovery
+    /// keys
+    #[arg(long)]
+    pub(crate) allow_new_readers: bool,
     /// Only list the unencrypted files, and fail if there are any; needs no configuration or
     /// key
     #[arg(long, conflicts_with_all = ["output", "in_place"])]

@@ -80,6 +80,23 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         return guard::require_all(global, &command.guards);
     }
 
+    if shared.is_none()
+        && !config.exists()
+        && !chooses_key(command)
+        && global.named_config().is_none()
+        && let Some(sign) = unit::sign_of_named_config(Path::new("."))
+    {
+        bail!(message!(
+            "this directory seems to use keyhost already, with another configuration",
+            cause = format!(
+                "it has {}",
+                files::shown(sign.strip_prefix(".").unwrap_or(&sign))
+            ),
+            help = "if your commands name that file, run `keyhost --config FILE init`",
+            help = "to start with a new passphrase instead, pass `--kdf pbkdf2`"
+        ));
+    }
+
     let mut report = if let Some(shared) = shared {
         // A new passphrase would lock out everyone who shares the inherited configuration.
         format!(
@@ -171,15 +188,6 @@ fn keep_config(global: &Global, command: &Init, config: &Path) -> anyhow::Result
     let found = global.load_config()?;
     tofu::standalone(&found, files::parent(config), &[], Form::Environment)?;
     if tofu::is_unencrypted(&found, &TargetName::State) {
-        // `found` is a parent's file if this one has no `state` or `plan` block.
-        ensure!(
-            found.has_target(&TargetName::State),
-            message!(
-                "{} has no `state` block",
-                files::shown(&global.config_path()),
-                help = "add a `state` block to its `encryption` block"
-            )
-        );
         bail!(message!(
             "{name} already exists, and does not encrypt states",
             help = "change the method in its `state` block, or remove the file"
@@ -385,7 +393,9 @@ Then remove the variable from each shell and CI job that runs keyhost:
 /// The instructions if `TF_ENCRYPTION` does not override the key.
 fn usual_steps(config: &Path) -> String {
     let is_module = |directory| Outline::read(directory, &Inputs::default()).is_module;
+    let outline = Outline::read(files::parent(config), &Inputs::default());
     match guard::own_method(files::parent(config)) {
+        Some(_) if guard::uses_keyhost(&outline) => String::new(),
         Some(method) => format!(
             "
 This module has its own `encryption` block. To move its state to keyhost, run once:

@@ -78,6 +78,10 @@ fn encrypt(global: &Global, command: &StateEncrypt) -> anyhow::Result<()> {
         });
     }
 
+    let global = &Global {
+        allows_new_readers: command.allow_new_readers,
+        ..global.clone()
+    };
     rewrite::run(global, files, destination, "encrypted", |targets, bytes| {
         let (contents, identity) = Contents::with_identity(bytes)?;
         let target = targets.of(&contents);
@@ -114,6 +118,7 @@ fn encrypt(global: &Global, command: &StateEncrypt) -> anyhow::Result<()> {
 
         let outcome = Outcome {
             changed: true,
+            readers: destination.output.as_deref().and_then(readers_of_file),
             ..Outcome::default()
         };
         Ok((sealed, outcome))
@@ -184,6 +189,15 @@ fn check_rotation(global: &Global, files: &StateFiles) -> anyhow::Result<()> {
             Ok(!encryption.needs_rotation(contents, kind)?)
         })
     })
+}
+
+/// The readers of a regular file, if it is encrypted.
+fn readers_of_file(path: &Path) -> Option<Readers> {
+    let bytes = path.is_file().then(|| files::read(path))?.ok()?;
+    match Contents::of(bytes).ok()? {
+        Contents::Encrypted(envelope) => Some(Readers::of_envelope(&envelope)),
+        Contents::Plain(..) => None,
+    }
 }
 
 fn readers(contents: &Contents) -> Readers {

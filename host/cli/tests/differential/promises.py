@@ -81,8 +81,8 @@ def is_in_doubt(row):
         return True
 
     if hides_tofus_value(row):
-        # For an opaque block, only a default or a contradiction is a doubt.
-        return row.recovers or not row.provider.is_opaque
+        # For an opaque block, a value that keyhost cannot see is no doubt, but one in a file is.
+        return row.recovers or selection.has_tfvars or not row.provider.is_opaque
     if mistake == "TF_VAR":
         # Both programs have the same wrong value. tofu notices if its plan has another.
         return command.applies_saved_plan

@@ -44,7 +44,7 @@ pub(crate) struct Counterexample<Stage> {
     /// The stages up to and including the one that failed.
     pub(crate) stages: Vec<Stage>,
     pub(crate) failure: Failure,
-    pub(crate) transcript: Transcript,
+    pub(crate) transcript: Box<Transcript>,
 }
 
 impl<Stage> Counterexample<Stage> {
@@ -63,7 +63,7 @@ impl<Stage> Counterexample<Stage> {
                 return Err(Self {
                     stages: stages[..=index].to_vec(),
                     failure,
-                    transcript: transcript(world),
+                    transcript: Box::new(transcript(world)),
                 });
             }
         }

@@ -145,7 +145,8 @@ impl Encryption {
         Ok([&self.program[..], &callback.to_arguments()?].concat())
     }
 
-    /// The value of `TF_ENCRYPTION` for a command. Only [`OtherMethod::OpenTofu`] adds secrets.
+    /// The value of `TF_ENCRYPTION` for a command. Only
+    /// [`OtherMethod::OpenTofu`](crate::tofu::OtherMethod::OpenTofu) adds secrets.
     ///
     /// # Errors
     /// If the configuration has no target, or a method that `tofu` cannot be given, if the

@@ -71,7 +71,7 @@ pub mod unit {
     #[doc(hidden)]
     pub use crate::opentofu::state_resolution::standalone::{
         find_config, find_state_config, has_nested_config, is_terragrunt_unit, nested_configs,
-        refuse_unsearched_config,
+        refuse_unsearched_config, sign_of_named_config,
     };
     #[doc(hidden)]
     pub use crate::opentofu::state_resolution::state_paths::StatePaths;

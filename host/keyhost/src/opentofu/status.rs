@@ -94,6 +94,10 @@ pub struct Status {
     #[doc(hidden)]
     #[serde(skip)]
     pub fallback_problems: usize,
+    /// Whether the configuration has a team key, even if the state does not.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub has_configured_team: bool,
     /// Whether a fallback or another configuration decrypted the state.
     #[serde(skip)]
     pub(crate) has_other_key: bool,
@@ -185,6 +189,7 @@ impl Module<'_> {
             problems.push(problem.to_string());
         }
         status.fallback_problems = problems.len();
+        status.has_configured_team = self.runner.agent().session(&unit.loaded).has_team();
         status.problems.extend(problems);
     }
 

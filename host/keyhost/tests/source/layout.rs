@@ -72,6 +72,7 @@ fn each_module_of_the_compliance_crate_uses_only_those_before_it() {
         "mock",
         "kms",
         "subject",
+        "alter",
         "case",
         "leak",
         "crashes",
@@ -82,12 +83,12 @@ fn each_module_of_the_compliance_crate_uses_only_those_before_it() {
         "generator",
         "recorded",
         "context",
+        "recording",
         "check",
         "suites",
         "runner",
         "report",
         "harness",
-        "upgrade",
         "fuzzing",
     ];
     assert_eq!(

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use keyhost::tofu::guard::{self, Coverage, Unguarded};
+use keyhost::unit;
 use keyhost::unit::is_git_unavailable;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::module::guard_files;
@@ -30,11 +31,26 @@ pub(super) fn own_method(module: &Path) -> Option<String> {
     guard::own_method(&outline).map(str::to_owned)
 }
 
+/// Whether a module's own block gets its key from keyhost, as one from `init --print hcl` does.
+pub(super) fn uses_keyhost(module: &Outline) -> bool {
+    let provider = module.state_provider.as_ref();
+    provider.is_some_and(|provider| provider.keyhost_address.is_some())
+}
+
 /// What `keyhost init` covers, with the options and the working directory of this command.
 fn coverage(global: &Global) -> Coverage {
     let config = own_config(global);
     let is_named = global.named_config().is_some();
-    Coverage::search(files::parent(&config), &config, is_named)
+    let beside = Coverage::search(files::parent(&config), &config, is_named);
+
+    // A named file may be kept apart from its modules, such as in `keys/`.
+    let has_module = beside.modules.keys().any(|path| {
+        Outline::read(path, &Inputs::default()).is_module || unit::is_terragrunt_unit(path)
+    });
+    if is_named && !has_module && beside.stacks.is_empty() {
+        return Coverage::search(Path::new("."), &config, is_named);
+    }
+    beside
 }
 
 /// Writes the guards of everything that `init` covers. `used_config` has the key for the directory
@@ -182,13 +198,9 @@ fn report_encrypted(directory: &Path, modules: &[PathBuf]) -> String {
     let mut commands = String::new();
     for module in modules.iter().filter(|module| *module != directory) {
         let outline = Outline::read(module, &Inputs::default());
-        // A block that `keyhost init --print hcl` wrote already gets its key from keyhost.
-        let uses_keyhost = outline
-            .state_provider
-            .as_ref()
-            .is_some_and(|provider| provider.keyhost_address.is_some());
-
-        if !uses_keyhost && let Some(method) = guard::own_method(&outline) {
+        if !uses_keyhost(&outline)
+            && let Some(method) = guard::own_method(&outline)
+        {
             let module = files::in_shell(module.strip_prefix(".").unwrap_or(module));
             commands += &format!("  keyhost rekey --migrate-from {method} {module}\n");
         }

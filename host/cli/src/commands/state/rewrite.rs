@@ -31,7 +31,7 @@ pub(super) struct Outcome {
     pub(super) fallback: Option<String>,
     /// The earlier metadata, if one method decrypted the file and encrypted it again.
     pub(super) metadata: Option<StoredMetadata>,
-    /// The earlier readers, if an encrypted file was rotated.
+    /// The readers of the encrypted file that is replaced, if any.
     pub(super) readers: Option<Readers>,
 }
 

@@ -41,6 +41,8 @@ pub(super) struct Findings {
     /// The advice for the key files beside which a fallback accepts data from outside the team, by
     /// their `team retire` command, so that each command is suggested once.
     with_forgeable_fallback: BTreeMap<String, Advice>,
+    /// Whether a module without a team key has an `encryption` block that accepts too much.
+    has_stale_block: bool,
 
     /// The directories of the states.
     modules: Vec<PathBuf>,
@@ -67,7 +69,9 @@ impl Findings {
                     .or_insert_with(|| advice.clone());
             }
         }
-        if status.fallback_problems > 0 {
+        if status.fallback_problems > 0 && !status.has_configured_team {
+            self.has_stale_block = true;
+        } else if status.fallback_problems > 0 {
             let retire = advice.command("keyhost team retire");
             self.with_forgeable_fallback.insert(retire, advice.clone());
         }
@@ -224,7 +228,12 @@ impl Findings {
         }
 
         if self.with_forgeable_fallback.is_empty() {
-            return None;
+            return self.has_stale_block.then(|| {
+                message!(
+                    "an `encryption` block accepts more than keyhost.hcl",
+                    help = "delete or regenerate each block that is named above"
+                )
+            });
         }
         let mut message =
             message!("a fallback or an `encryption` block accepts data from outside the team");

@@ -165,7 +165,7 @@ impl World {
         let example = Counterexample::<()> {
             stages: Vec::new(),
             failure,
-            transcript: std::mem::take(&mut self.transcript),
+            transcript: Box::new(std::mem::take(&mut self.transcript)),
         };
         example.report(&[name.to_owned()])
     }

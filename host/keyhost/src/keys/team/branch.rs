@@ -10,15 +10,19 @@
 //! - A *nearer file*, whatever the kind of key. A module uses the nearest `keyhost.hcl`, so if
 //!   `prod/` has got its own since, an old branch would still use the root's key. Here too, a
 //!   checkout that has the commit has deleted the file on purpose.
+//! - The removal of an `age` recipient or a recovery key from its [list](key_lists).
 //!
 //! A comparison that fails is a refusal too. If no default branch has the key file, this user's
 //! [copies](super::copies) of it can still show that the checkout's generation is retired.
 //!
 //! The other versions are not authenticated, so they can stop a write, but never supply a key.
 
+mod key_lists;
+
 use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::{Path, PathBuf};
+use std::slice;
 use std::sync::Arc;
 
 use keyhost_config::inputs::Inputs;
@@ -41,6 +45,7 @@ use crate::git::worktree;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::readers::Readers;
+use key_lists::KeyList;
 
 /// The outcome of a comparison. An error is the complete refusal.
 type Compared<T = ()> = std::result::Result<T, Message>;
@@ -56,22 +61,24 @@ pub(crate) fn outdated(
         .iter()
         .filter_map(|address| OwnKeyFile::of(providers, address))
         .collect();
-    compare(&key_files, &nearer_paths(providers, module)).err()
+    let lists = KeyList::all(providers, addresses);
+    compare(&key_files, &lists, &nearer_paths(providers, module)).err()
 }
 
 /// The part of [`outdated`] that depends on the module. keyhost's own encryption applies the rest,
 /// through [`check_key_file`].
 pub(crate) fn nearer_file(providers: &KeyProviders<'_>, module: &Path) -> Option<Message> {
-    compare(&[], &nearer_paths(providers, module)).err()
+    compare(&[], &[], &nearer_paths(providers, module)).err()
 }
 
-/// Fails if the key file behind the provider at `address` is outdated. The result is cached, so that
+/// Fails if the key file or list behind the provider at `address` is outdated. The result is cached, so that
 /// Git runs once for many files.
 pub(crate) fn check_key_file(providers: &KeyProviders<'_>, address: &Address) -> Result<()> {
     let mut results = providers.teams.compared.lock();
-    let result = results
-        .entry(address.clone())
-        .or_insert_with(|| compare(OwnKeyFile::of(providers, address).as_slice(), &[]));
+    let result = results.entry(address.clone()).or_insert_with(|| {
+        let lists = KeyList::all(providers, slice::from_ref(address));
+        compare(OwnKeyFile::of(providers, address).as_slice(), &lists, &[])
+    });
     result.clone().map_err(failure)
 }
 
@@ -111,8 +118,11 @@ pub(crate) fn check_dropped_readers(
 }
 
 /// In the usual case, this starts three Git processes: for the branch, its files and the key file.
-fn compare(key_files: &[OwnKeyFile], nearer: &[PathBuf]) -> Compared {
-    let own_paths = key_files.iter().map(|own| &own.path);
+fn compare(key_files: &[OwnKeyFile], lists: &[KeyList], nearer: &[PathBuf]) -> Compared {
+    let own_paths = key_files
+        .iter()
+        .map(|own| &own.path)
+        .chain(lists.iter().map(|list| &list.path));
     let paths: Vec<&Path> = own_paths.chain(nearer).map(PathBuf::as_path).collect();
 
     let mut published: Vec<PathBuf> = Vec::new();
@@ -120,6 +130,11 @@ fn compare(key_files: &[OwnKeyFile], nearer: &[PathBuf]) -> Compared {
         let entries = branch.entries(&paths).map_err(cannot_compare)?;
         for own in key_files.iter().filter(|own| branch.covers(&own.path)) {
             own.compare(&branch, entries.iter().find(|entry| entry.path == own.path))?;
+        }
+        for list in lists {
+            if let Some(entry) = entries.iter().find(|entry| entry.path == list.path) {
+                list.compare(&branch, entry)?;
+            }
         }
         for entry in entries.iter().filter(|entry| nearer.contains(&entry.path)) {
             check_nearer_file(&branch, entry)?;

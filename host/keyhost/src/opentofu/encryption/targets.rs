@@ -101,6 +101,9 @@ pub(super) fn targets(
     migration: &Migration,
 ) -> Result<Vec<Target>> {
     let config = providers.config;
+    // This refuses a file that has only a `plan` block.
+    providers.decide(&TargetName::State)?;
+
     // `storage` encrypts keyhost's own store, which `tofu` does not know.
     let mut names: Vec<_> = config
         .targets()

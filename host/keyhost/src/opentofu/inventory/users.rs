@@ -17,9 +17,11 @@ use crate::paths::{canonical, directory_of};
 pub(crate) enum KeyFileUse {
     /// The module's own configuration has the key file, or might have it.
     Own,
-    /// Only the configuration of a parent directory has the key file, and the module uses that key
-    /// only with `--migrate-from parent`.
-    OnlyWithMigration,
+    /// Only the configuration of a parent directory has the key file, so the module's states may
+    /// still need `--migrate-from parent`.
+    Parent,
+    /// Like `Parent`, and the module has a team key of its own.
+    ParentOfOtherTeam,
     /// The module's own configuration has the key file, but not for states. It may always have
     /// encrypted only plans, or have lost its `state` block. Only the states can tell.
     NotForStates,
@@ -85,8 +87,10 @@ impl<'a> SelectedFile<'a> {
             let methods = lent_methods(&session, &TargetName::State);
             !methods.is_empty() && is_used(&session, &methods)
         });
-        if is_used_by_parent {
-            KeyFileUse::OnlyWithMigration
+        if is_used_by_parent && own.has_team() {
+            KeyFileUse::ParentOfOtherTeam
+        } else if is_used_by_parent {
+            KeyFileUse::Parent
         } else if !self.is_declared_by(&own, values) {
             KeyFileUse::None
         } else if own.has_targets() {

@@ -64,10 +64,10 @@ const MAXIMUM_SIZE: usize = 16 << 20;
 
 /// Whether the module in `directory` has a guard that stops both `tofu` and Terraform.
 fn is_active(directory: &Path) -> bool {
-    has_outside_comments(&directory.join(FILE_NAME), DATA_SOURCE_METHOD)
-        && guard_files(directory)
-            .iter()
-            .all(|path| has_outside_comments(path, STATE_METHOD))
+    let has_methods = |path: &PathBuf| {
+        has_outside_comments(path, STATE_METHOD) && has_outside_comments(path, DATA_SOURCE_METHOD)
+    };
+    has_methods(&directory.join(FILE_NAME)) && guard_files(directory).iter().all(has_methods)
 }
 
 /// Whether the module in `directory` lacks only [`CONTENTS`] in place of its present guard files,

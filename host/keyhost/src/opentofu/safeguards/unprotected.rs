@@ -2,8 +2,8 @@
 //!
 //! keyhost normally sees each state through a key request. In these cases there is none:
 //!
-//! - A module's own `encryption` block has no `default` for remote states, so `tofu` accepts a
-//!   planted, unencrypted one.
+//! - A module's own `encryption` block has no `plan`, so `tofu` saves plans unencrypted, or no
+//!   `default` for remote states, so it accepts a planted, unencrypted one.
 //! - Terragrunt reads a dependency's outputs straight from the bucket, where anyone with write
 //!   access can add unencrypted ones. `keyhost exec` turns that off, but only for its own command.
 //! - `tofu init -backend=false` ignores the encryption settings, yet opens the saved backend.
@@ -56,7 +56,8 @@ impl KeyProviders<'_> {
     /// Call this when a module's own `encryption` block requests the state's new key.
     ///
     /// # Errors
-    /// If the `tofu` that started this process would store data that anyone could have forged.
+    /// If the `tofu` that started this process would save an unencrypted plan, or store data that
+    /// anyone could have forged.
     #[doc(hidden)]
     pub fn check_block_for_tofu(&self) -> Result<()> {
         let environment = Environment::current();
@@ -67,6 +68,9 @@ impl KeyProviders<'_> {
 
         let module = canonical(Path::new(""));
         check_dependency_outputs(&module, &command, &environment)?;
+        if command.has("out") {
+            check_plan_target(self, &module, &environment)?;
+        }
         check_remote_default(self, &module, &environment)
     }
 }
@@ -77,6 +81,27 @@ fn uses_other_states(command: &CommandLine) -> bool {
     readings
         .iter()
         .any(|reading| reading.stores_data() && !reading.ignores_module_variables())
+}
+
+fn check_plan_target(
+    providers: &KeyProviders<'_>,
+    module: &Path,
+    environment: &Environment,
+) -> Result<()> {
+    let outline = Outline::read(module, &environment.inputs());
+    let saves_plaintext = matches!(
+        outline.methods_of(&TargetName::Plan),
+        None | Some([OwnMethod::Unencrypted, ..])
+    );
+    if !saves_plaintext || providers.decide(&TargetName::Plan)?.writer().is_plaintext() {
+        return Ok(());
+    }
+
+    Err(failure(message!(
+        "the module's `encryption` settings would save an unencrypted plan",
+        cause = "a plan contains the state",
+        help = "regenerate the `encryption` block with `keyhost init --print hcl`"
+    )))
 }
 
 fn check_remote_default(

@@ -148,7 +148,7 @@ fn has_same_block(
         canonical(own.directory()) == canonical(other.directory())
     } else {
         // A native provider has no component.
-        let digest = |config: &Config| Some(config.component(block).ok()?.sha256.clone());
+        let digest = |config: &Config| config.component(block).ok()?.sha256;
         digest(own) == digest(&other)
     };
     // If only `other` depends on the workspace, a match in this one says nothing about the rest,

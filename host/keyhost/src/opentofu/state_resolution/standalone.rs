@@ -14,6 +14,7 @@ pub(crate) mod load;
 use std::path::{Path, PathBuf};
 
 use keyhost_config::lookup;
+use keyhost_config::module::guard_files;
 use keyhost_secrets::env_path;
 
 use super::caller::Caller;
@@ -114,6 +115,17 @@ pub fn nested_configs(directory: &Path) -> Vec<PathBuf> {
     let mut configs = Tree::read(directory).configs;
     configs.retain(|config| *config != own && refuse_stack_copy(config.clone()).is_ok());
     configs
+}
+
+/// A guard or a hidden `keyhost.hcl` below `directory`. If no configuration applies there, either is
+/// a sign that the user's commands name one.
+pub fn sign_of_named_config(directory: &Path) -> Option<PathBuf> {
+    let tree = Tree::read(directory);
+    let below = tree.listings.iter().skip(1);
+    let mut guards = below.flat_map(|listing| guard_files(&listing.path));
+    guards
+        .next()
+        .or_else(|| tree.read_hidden().configs.into_iter().next())
 }
 
 /// Whether `directory` is a Terragrunt unit, or Terragrunt's copy of one.

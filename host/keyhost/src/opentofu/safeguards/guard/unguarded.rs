@@ -103,12 +103,19 @@ impl Unguarded {
     /// Describes the problem, and its remedy.
     pub fn message(&self) -> Message {
         match self {
-            Self::Module(module) => message!(
-                "no guard stops tofu and Terraform from writing an unencrypted state in {}",
-                module_name(module),
-                help = "run `keyhost init --print guard > {}`, and commit that file",
-                shell_word(&shown(&module.join(FILE_NAME)))
-            ),
+            Self::Module(module) => {
+                let path = module.join(FILE_NAME);
+                let message = message!(
+                    "no guard stops tofu and Terraform from writing an unencrypted state in {}",
+                    module_name(module),
+                    help = "run `keyhost init --print guard > {}`, and commit that file",
+                    shell_word(&shown(&path))
+                );
+                match guard_files(module).iter().find(|file| **file != path) {
+                    Some(twin) => message.help(format!("delete {}, which hides it", shown(twin))),
+                    None => message,
+                }
+            }
             Self::OtherSettings(file) => message!(
                 "{} does not stop both tofu and Terraform, and has other settings",
                 shown(file),

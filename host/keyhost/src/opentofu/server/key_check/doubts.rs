@@ -98,14 +98,14 @@ impl Doubts {
         addresses: &[Address],
     ) {
         let providers = comparison.providers;
+        let opaque = comparison.opaque_variables(tofu, addresses);
         for difference in differences(comparison, tofu, addresses) {
-            self.add_difference(difference);
+            self.add_difference(difference, opaque.values().next());
         }
 
-        let opaque = comparison.opaque_variables(tofu, addresses);
         for variable in comparison.shared_variables(tofu, addresses) {
             if let Some(difference) = variable.contradicted_given_value() {
-                self.add_difference(difference);
+                self.add_difference(difference, opaque.get(variable.name));
             }
             // For a rewrite, `add_rewrite` covers a default.
             if tofu.is_run_by_user
@@ -167,11 +167,11 @@ impl Doubts {
         }
     }
 
-    fn add_difference(&mut self, difference: Difference) {
+    fn add_difference(&mut self, difference: Difference, opaque: Option<&Address>) {
         let kind = if difference.is_certain {
             DoubtKind::Contradiction
         } else {
-            DoubtKind::Unknown(None)
+            DoubtKind::Unknown(opaque.cloned())
         };
         self.add_cause(kind, &difference.message);
     }

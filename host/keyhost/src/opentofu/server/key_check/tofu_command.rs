@@ -22,7 +22,7 @@ use keyhost_secrets::message::{Explain, message};
 use super::doubts::{DoubtKind, Doubts};
 use super::proof::{self, Proof};
 use super::verdict::{Action, judge};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::selection::{self, writer};
 use crate::keys::overridden;
@@ -294,14 +294,17 @@ impl KeyProviders<'_> {
     /// Applies the agent's check of `TF_ENCRYPTION` to the `tofu` that started this process.
     ///
     /// # Errors
-    /// If it writes or creates a state, and the variable replaces the configured key.
+    /// If it writes or creates a state, and the variable replaces the configured key, or there is
+    /// no method for states.
     #[doc(hidden)]
     pub fn check_override_for_tofu(
         &self,
         address: &Address,
         options: impl FnOnce() -> Result<Options>,
     ) -> Result<()> {
-        let Err(error) = overridden::check(self) else {
+        // A block that encrypts only plans requests no key for the state, so this is the only check.
+        let state = self.decide(&TargetName::State).map_err(Error::from);
+        let Err(error) = state.and_then(|_| overridden::check(self)) else {
             return Ok(());
         };
 

@@ -59,7 +59,10 @@ impl Retirement<'_> {
                 gaps: vec![Gap::new(&source, Sign::Overridden)],
                 failure: None,
             },
-            KeyFileUse::Own | KeyFileUse::OnlyWithMigration | KeyFileUse::NotForStates => {
+            KeyFileUse::Own
+            | KeyFileUse::Parent
+            | KeyFileUse::ParentOfOtherTeam
+            | KeyFileUse::NotForStates => {
                 self.examine_module(inventory, entry.verdict, entry.gaps, &name)
             }
         };
@@ -67,7 +70,7 @@ impl Retirement<'_> {
         // A state that was found to need an earlier generation has become a blocker in any case.
         // What remains is whether those that could not be examined block too.
         match usage {
-            KeyFileUse::OnlyWithMigration => return self.own_key_warning(&name, obstacles),
+            KeyFileUse::ParentOfOtherTeam => return self.own_key_warning(&name, obstacles),
             KeyFileUse::NotForStates => return self.plans_only_warning(&name, obstacles),
             _ => {}
         }
@@ -109,7 +112,7 @@ impl Retirement<'_> {
         Obstacles { gaps, failure }
     }
 
-    /// For a module that reads this key only with `--migrate-from parent`. Its gaps are ignored. A
+    /// For a module below this key that has another team key. Its gaps are ignored. A
     /// failure is only a warning, because this user may have no access to another team's backend.
     fn own_key_warning(&self, name: &str, obstacles: Obstacles) -> Option<String> {
         let failure = obstacles.failure?.explain();

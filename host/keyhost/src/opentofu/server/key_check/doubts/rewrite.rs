@@ -19,7 +19,7 @@ use crate::keys::key_provider::selection::{
 };
 use crate::opentofu::agent::difference::{Comparison, Tofu};
 use crate::opentofu::runner::module::Coverage;
-use crate::paths::shown;
+use crate::paths::{canonical, shown};
 
 const OTHER_ENVIRONMENT: &str = "this command may give a state another environment's key";
 
@@ -104,15 +104,27 @@ impl Rewrite<'_> {
             options += &format!(" --var {name}={value}");
         }
 
-        match self.workspace {
-            Some(workspace) => format!(
-                "if this state's value is right, run `keyhost rekey{options} --workspace {} {}`",
-                shell_word(workspace),
-                shell_word(&shown(module))
+        let Some(workspace) = self.workspace else {
+            return match options.trim_start() {
+                "" => "pass one file at a time".to_owned(),
+                options => format!("pass one file at a time, with `{options}`"),
+            };
+        };
+
+        // `--var` must name a variable of the configuration with which the command starts.
+        let directory = canonical(config.directory());
+        let (place, module) = match module.strip_prefix(&directory) {
+            Ok(below) if !canonical(Path::new(".")).starts_with(&directory) => (
+                format!(" in {}", shown(&directory)),
+                Path::new(".").join(below).display().to_string(),
             ),
-            None if options.is_empty() => "pass one file at a time".to_owned(),
-            None => format!("pass one file at a time, with `{}`", options.trim_start()),
-        }
+            _ => (String::new(), shown(module)),
+        };
+        format!(
+            "if this state's value is right, run `keyhost rekey{options} --workspace {} {}`{place}",
+            shell_word(workspace),
+            shell_word(&module)
+        )
     }
 }
 

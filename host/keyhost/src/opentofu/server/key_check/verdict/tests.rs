@@ -119,7 +119,7 @@ const NO_DOUBT: [Verdict; 3] = [Allowed; 3];
 /// The provider, the inputs and the `tofu` command. Then the verdicts if there is no state, if the
 /// write would change its readers, and if the key decrypts it.
 #[rustfmt::skip]
-const TABLE: [(&str, &str, &str, [Verdict; 3]); 22] = [
+const TABLE: [(&str, &str, &str, [Verdict; 3]); 23] = [
     (PBKDF2, "", "apply", NO_DOUBT),
     (PBKDF2, "TF_VAR_env=prod", "taint a.b", NO_DOUBT),
     (PBKDF2, "", "apply -var env=prod", CONTRADICTION),
@@ -140,7 +140,8 @@ const TABLE: [(&str, &str, &str, [Verdict; 3]); 22] = [
     (OPAQUE, "TF_VAR_env=dev tfvars=prod", "apply", CONTRADICTION),
     (OPAQUE, "", "taint a.b", [Refused; 3]),
     (OPAQUE, "", "apply saved.tfplan", [Refused; 3]),
-    (OPAQUE, "TF_VAR_env=prod", "apply -var-file=/dev/stdin", UNKNOWN),
+    (OPAQUE, "TF_VAR_env=prod", "apply -var-file=/dev/stdin", [Refused; 3]),
+    (OPAQUE, "TF_VAR_env=dev tfvars=prod", "taint a.b", [Refused; 3]),
     (CONSTANT, "", "apply -var env=prod", NO_DOUBT),
 ];
 
