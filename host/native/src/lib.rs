@@ -12,7 +12,6 @@
 
 pub mod cloud;
 mod files;
-#[cfg(any(feature = "age", feature = "http"))]
 mod prompter;
 mod provider;
 mod recipient;

@@ -88,8 +88,7 @@ impl Check {
             // `tofu test` needs no key, but can leave an unencrypted state.
             _ => invocation.is_test(),
         };
-        // In a migration away from keyhost, the user has asked for another key, or for none.
-        if !may_leave_state || matches!(migration, Migration::To(_)) {
+        if !may_leave_state {
             return None;
         }
 

@@ -20,7 +20,6 @@ use keyhost_config::backend::BackendBlock;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::lookup;
 use keyhost_config::method::Method;
-use keyhost_config::module::guard_files;
 use keyhost_config::outline::{Outline, lacks_value};
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::{Explain, Message};
@@ -110,12 +109,6 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
             .flat_map(|directory| Site::of(&agent.resolver.lookup, &agent.caller(directory)))
             .flat_map(|site| site.unencrypted_backups());
         findings.extend(backups.map(Finding::UnencryptedBackup));
-    }
-
-    // After a migration away from keyhost, a guard file would still stop plain `tofu`.
-    if succeeded && matches!(migration, Migration::To(_)) {
-        let guards = directories.iter().flat_map(|module| guard_files(module));
-        findings.extend(guards.map(Finding::LeftoverGuard));
     }
     findings
 }
