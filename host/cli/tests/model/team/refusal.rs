@@ -8,6 +8,8 @@ use crate::rules::Rule;
 const HIGHER_NUMBER: &str = "keyhost.team ends at generation";
 const OTHER_ID: &str = "keyhost.team does not have";
 const NO_TEAM_ENTRY: &str = "missing metadata";
+// A write compares the readers before it decrypts, and a state with an `age` key lists others.
+const OTHER_READERS: &str = "refusing to change who can read";
 const UNLISTED: &str = "can read it, but is not in the key file";
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -61,8 +63,10 @@ impl Cause for Refusal {
                 "found an unencrypted state",
                 "anyone with access to the backend can read it",
             ],
-            Self::Forged(Forgery::PublicKeys) => &[NO_TEAM_ENTRY],
-            Self::Forged(Forgery::ParentKey) => &[NO_TEAM_ENTRY, OTHER_ID, HIGHER_NUMBER],
+            Self::Forged(Forgery::PublicKeys) => &[NO_TEAM_ENTRY, OTHER_READERS],
+            Self::Forged(Forgery::ParentKey) => {
+                &[NO_TEAM_ENTRY, OTHER_READERS, OTHER_ID, HIGHER_NUMBER]
+            }
             Self::Forged(Forgery::OwnTeam) => &[OTHER_ID],
             // The forger's recovery entry lists the forger, which `rekey` may notice first.
             Self::Forged(Forgery::SwappedRecovery | Forgery::CopiedMetadata) => {

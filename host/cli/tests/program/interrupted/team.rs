@@ -26,7 +26,15 @@ fn converted(fixture: &Fixture) {
 /// Interrupts a command that changes the key file. `team verify` must then report `change`, unless
 /// the command failed and left the file unchanged.
 fn interrupt_change(prepare: impl Fn(&Fixture), arguments: &[&str], change: &str) {
-    interrupt(prepare, arguments, "", |fixture, succeeded| {
+    // `team add` refuses while it can find a copy of the key file.
+    let hide_base = |fixture: &Fixture| {
+        prepare(fixture);
+        fs::write(fixture.path("base"), hex::encode(fixture.read("base"))).expect("write");
+    };
+    interrupt(hide_base, arguments, "", |fixture, succeeded| {
+        let base = hex::decode(fixture.read("base")).expect("hex");
+        fs::write(fixture.path("base"), base).expect("write");
+
         let report = fixture.succeed(&["team", "verify", "--base", "base"], "");
         let is_unchanged = fixture.read("keyhost.team") == fixture.read("base");
         assert!(
