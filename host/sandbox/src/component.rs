@@ -208,7 +208,7 @@ impl<'a> Request<'a> {
 
     fn read(&self) -> Result<Cow<'static, [u8]>, Refused> {
         if self.is_content_addressed() && matches!(self.path.try_exists(), Ok(false)) {
-            return Err(Refused::NotDownloaded);
+            return Err(Refused::NotDownloaded(self.path.to_owned()));
         }
 
         match self.official {
@@ -328,7 +328,7 @@ pub enum Refused {
     /// The component does not compile, or imports a function that the host does not have.
     Invalid(PathBuf, String),
     /// The component store does not have the pinned component.
-    NotDownloaded,
+    NotDownloaded(PathBuf),
     /// The file in the component store does not have the pinned digest.
     DamagedDownload(PathBuf),
 }
@@ -358,9 +358,10 @@ impl Explain for Refused {
                 let path = shown_text::path(path);
                 message!("{path} cannot be used", cause = Message::parse(reason))
             }
-            Self::NotDownloaded => message!(
+            Self::NotDownloaded(path) => message!(
                 "the component has not been downloaded",
-                help = "run `keyhost pull`"
+                cause = format!("{} does not exist", shown_text::path(path)),
+                help = "run `keyhost pull`; without a network, set KEYHOST_COMPONENT_DIR to a directory that it has filled"
             ),
             Self::DamagedDownload(path) => message!(
                 "the downloaded component {} does not match its pinned digest",
