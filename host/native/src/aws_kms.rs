@@ -66,6 +66,8 @@ struct AwsKms {
     arn: OnceLock<String>,
     key_spec: String,
     encryption_context: BTreeMap<String, String>,
+    allowed_accounts: Vec<String>,
+    forbidden_accounts: Vec<String>,
     service: Service,
     account: Account,
     warnings: Vec<String>,
@@ -87,6 +89,8 @@ impl AwsKms {
             arn: OnceLock::new(),
             key_spec: attributes.key_spec,
             encryption_context: attributes.encryption_context,
+            allowed_accounts: attributes.allowed_account_ids,
+            forbidden_accounts: attributes.forbidden_account_ids,
             warnings,
         })
     }
@@ -106,6 +110,26 @@ impl AwsKms {
         response
             .json()
             .ok_or_else(|| Error::Failed(format!("{} sent an unexpected response", self.service)))
+    }
+
+    /// An alias names another key in each account, so a wrong login would select a wrong key. An ARN
+    /// has its own account, which may differ from that of the login.
+    fn check_account(&self, arn: &str) -> Result<()> {
+        let account = arn.split(':').nth(4).unwrap_or_default().to_owned();
+        let is_allowed =
+            self.allowed_accounts.is_empty() || self.allowed_accounts.contains(&account);
+        if self.key_id.starts_with("arn:")
+            || (is_allowed && !self.forbidden_accounts.contains(&account))
+        {
+            return Ok(());
+        }
+
+        let message = message!(
+            "{} is in the AWS account {account}, which `allowed_account_ids` or `forbidden_account_ids` rules out",
+            self.key_id,
+            help = "log in to an account that the block allows"
+        );
+        Err(Error::Failed(message.to_string()))
     }
 
     fn explain_refusal(
@@ -152,7 +176,7 @@ impl KeyProvider for AwsKms {
         let generated: DataKey = self.call("GenerateDataKey", request)?;
         provider::check_ciphertext(&generated.ciphertext_blob)?;
         if let Some(arn) = generated.key_id {
-            self.arn.get_or_init(|| sanitize(&arn));
+            self.check_account(self.arn.get_or_init(|| sanitize(&arn)))?;
         }
 
         let metadata = Metadata {

@@ -31,11 +31,9 @@ pub(super) struct Attributes {
     pub(super) use_fips_endpoint: bool,
     max_retries: Option<i64>,
     retry_mode: Option<String>,
-    skip_credentials_validation: Option<bool>,
-    skip_requesting_account_id: Option<bool>,
     skip_metadata_api_check: Option<bool>,
-    allowed_account_ids: Vec<String>,
-    forbidden_account_ids: Vec<String>,
+    pub(super) allowed_account_ids: Vec<String>,
+    pub(super) forbidden_account_ids: Vec<String>,
 }
 
 impl Attributes {
@@ -47,43 +45,8 @@ impl Attributes {
 
     /// Returns a warning for each attribute whose setting keyhost ignores.
     pub(super) fn warnings(&self) -> Vec<String> {
-        let mut warnings = Vec::new();
-        let mut ignore =
-            |name: &str, advice: &str| warnings.push(format!("{name} is ignored: {advice}"));
-
-        if let Some(mode) = &self.retry_mode
-            && mode != "standard"
-        {
-            ignore("retry_mode", "keyhost always uses the standard mode");
-        }
-        if self.skip_credentials_validation == Some(false) {
-            ignore(
-                "skip_credentials_validation",
-                "the first KMS request validates the credentials",
-            );
-        }
-        if self.skip_requesting_account_id == Some(false) {
-            ignore(
-                "skip_requesting_account_id",
-                "keyhost does not need the account ID",
-            );
-        }
-        if self.skip_metadata_api_check.is_some() {
-            ignore(
-                "skip_metadata_api_check",
-                "set AWS_EC2_METADATA_DISABLED instead",
-            );
-        }
-
-        let use_arn = "use a key ARN as kms_key_id to pin the account";
-        if !self.allowed_account_ids.is_empty() {
-            ignore("allowed_account_ids", use_arn);
-        }
-        if !self.forbidden_account_ids.is_empty() {
-            ignore("forbidden_account_ids", use_arn);
-        }
-
-        warnings
+        let ignored = "skip_metadata_api_check is ignored: set AWS_EC2_METADATA_DISABLED instead";
+        Vec::from_iter(self.skip_metadata_api_check.map(|_| ignored.to_owned()))
     }
 
     /// # Errors
@@ -207,8 +170,16 @@ pub(super) fn all() -> Vec<Attribute> {
         ("skip_credentials_validation", Bool, ignored),
         ("skip_requesting_account_id", Bool, ignored),
         ("skip_metadata_api_check", Bool, ignored),
-        ("allowed_account_ids", ListOfString, ignored),
-        ("forbidden_account_ids", ListOfString, ignored),
+        (
+            "allowed_account_ids",
+            ListOfString,
+            "The only accounts in which an alias or key ID may select a key for new data.",
+        ),
+        (
+            "forbidden_account_ids",
+            ListOfString,
+            "The accounts in which an alias or key ID may not select a key for new data.",
+        ),
     ] {
         attributes.push(Attribute::optional(name, kind, description));
     }
