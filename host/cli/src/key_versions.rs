@@ -24,7 +24,7 @@ impl KeyVersions {
                 .or_insert_with(|| (version.clone(), advice.clone()));
 
             // Only some of a file's configurations may be able to ask the KMS.
-            if known.current.is_none() && version.current.is_some() {
+            if known.current.is_none() && (version.current.is_some() || version.is_refused) {
                 known.clone_from(version);
             }
         }
@@ -45,6 +45,9 @@ impl KeyVersions {
             let Some(reason) = &version.unchecked else {
                 continue;
             };
+            if version.is_refused {
+                continue;
+            }
 
             let advice = advice.clone().among_commands(commands);
             if version.has_changed_block {
@@ -61,7 +64,8 @@ impl KeyVersions {
         }
     }
 
-    /// A message with advice, if an entry is known to need an earlier version.
+    /// A message with advice, if an entry is known to need an earlier version, or its KMS has refused
+    /// to say.
     pub(crate) fn outdated(&self) -> Option<Message> {
         let mut causes = Vec::new();
         for (version, advice) in self.versions.values() {
@@ -91,11 +95,25 @@ impl KeyVersions {
             });
         }
         if causes.is_empty() {
-            return None;
+            return self.refused();
         }
 
         let summary = "retiring an earlier KMS key version would lock out a member";
         Some(Message::new(summary).causes(&causes))
+    }
+
+    fn refused(&self) -> Option<Message> {
+        let (version, _) = self
+            .versions
+            .values()
+            .find(|(version, _)| version.is_refused)?;
+        Some(message!(
+            "cannot check the key version of the entry for {} in {}",
+            version.subject(),
+            version.file,
+            causes = version.unchecked.clone(),
+            help = "log in again, with credentials that may encrypt with that key"
+        ))
     }
 
     /// The members of a key file whose blocks name a new version. `team add` needs all at once.

@@ -199,6 +199,7 @@ impl LogSink for StderrLog {
     fn decision(&self, module: &str, message: &str) {
         if self.shows_decisions() {
             let text = shown_text::lines(&format!("debug: module \"{module}\": {message}"));
+            append_to_log(&text);
             note(&text);
             copy_to_terminal(&text);
         }

@@ -6,6 +6,7 @@ mod login;
 mod server;
 
 use std::collections::HashSet;
+use std::sync::atomic::Ordering;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -255,6 +256,10 @@ impl KeyProvider for OpenBao {
 
     fn warnings(&self) -> Vec<String> {
         self.server.warnings.clone()
+    }
+
+    fn has_refused_credentials(&self) -> bool {
+        self.server.has_refused.load(Ordering::Relaxed)
     }
 
     fn may_prompt(&self) -> bool {

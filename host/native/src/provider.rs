@@ -131,6 +131,12 @@ pub trait KeyProvider: Send + Sync {
         Vec::new()
     }
 
+    /// Whether the service has refused credentials that this provider sent.
+    #[doc(hidden)]
+    fn has_refused_credentials(&self) -> bool {
+        false
+    }
+
     /// After [`Error::AccessDenied`], whether one of the user's private keys could not be used, for
     /// example because it is unreadable or stayed locked.
     #[doc(hidden)]

@@ -152,7 +152,7 @@ fn run_prepared(
     // thread would leave the command running with nothing to wait for it.
     let status = start_waiter(events).and_then(|running| {
         let child = start(command, &values, |child| {
-            set_environment(child, setup, server.as_ref(), mark.as_ref());
+            set_environment(child, command, setup, server.as_ref(), mark.as_ref());
         })?;
         // The command has missed the signals that came before it started, so forward those.
         probe.collect_missed();
@@ -269,12 +269,16 @@ fn start_waiter(events: Sender<Event>) -> anyhow::Result<Sender<Child>> {
 
 fn set_environment(
     child: &mut Command,
+    command: &Exec,
     setup: &Setup,
     server: Option<&Server>,
     mark: Option<&Mark>,
 ) {
     if !setup.keeps_environment {
         setup.agent.remove_secrets(child);
+    } else if !command.keep_env {
+        // The module's own method may need any passphrase, but never keyhost's private key.
+        child.env_remove("KEYHOST_AGE_IDENTITY");
     }
     if let Some(text) = &setup.tf_encryption {
         child.env(TF_ENCRYPTION, text.as_str());

@@ -155,7 +155,7 @@ fn provide_without_agent(
     }
 
     let mut output = providers.confirmed(address, |address| {
-        providers.provide_recoverable(address, purpose)
+        providers.provide_session_key(address, purpose)
     })?;
 
     // A saved plan may have been made for another backend location, which has another key. A remote

@@ -6,6 +6,8 @@
 //! and separates those that a component may see from the *hidden* ones, such as passphrases and
 //! keys. That can run a variable's `command`, so a block is decoded only when it is used.
 
+use std::collections::BTreeMap;
+
 use keyhost_policy::descriptor::Descriptor;
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::{Message, message};
@@ -153,6 +155,41 @@ impl Config {
         }
 
         Ok(decoded)
+    }
+
+    /// The text of a block's selected attributes and of the local values that they use, as sorted
+    /// lines of `NAME=EXPRESSION` without white space. Stored metadata has a digest of this.
+    #[doc(hidden)]
+    pub fn source_text(&self, address: &Address, is_selected: impl Fn(&str) -> bool) -> String {
+        let evaluator = self.evaluator();
+        let mut pending: Vec<_> = self
+            .attributes(address)
+            .filter(|attribute| is_selected(&attribute.name))
+            .map(|attribute| (attribute.name.clone(), &attribute.value))
+            .collect();
+
+        let mut lines = BTreeMap::new();
+        while let Some((name, value)) = pending.pop() {
+            let source = self.sources.of(&value.span);
+            // The text of `TF_ENCRYPTION` may have a passphrase anywhere.
+            if source.secret || lines.contains_key(&name) {
+                continue;
+            }
+
+            let text: String = source
+                .excerpt(&value.span)
+                .split_ascii_whitespace()
+                .collect();
+            lines.insert(name.clone(), format!("{name}={text}\n"));
+            for local in evaluator.locals_in(value).unwrap_or_default() {
+                pending.extend(
+                    evaluator
+                        .local(&local)
+                        .map(|value| (format!("local.{local}"), value)),
+                );
+            }
+        }
+        lines.into_values().collect()
     }
 
     /// Whether a block sets an attribute.

@@ -124,11 +124,11 @@ impl Config {
             .collect())
     }
 
-    /// The secrets that a component key provider or a method gets from variables with a `command`
-    /// or `file`, sorted by variable name. Includes only secrets that were already read or that an
+    /// The secrets that a component, an `external` key provider or a method gets from variables with
+    /// a `command` or `file`, sorted by variable name. Includes only secrets that were already read or that an
     /// input overrode.
     ///
-    /// A provider that is no component uses its secrets only as credentials, which may differ each
+    /// Any other provider uses its secrets only as credentials, which may differ each
     /// time that they are read, so a second read cannot confirm them. The same is true of a KMS
     /// component, whose secrets are listed here all the same. [`Config::key_secrets_of`] can leave
     /// them out.
@@ -136,8 +136,9 @@ impl Config {
     /// # Errors
     /// [`ConfigError`] if the variables cannot be evaluated.
     pub fn key_secrets(&self) -> Result<Vec<KeySecret>, ConfigError> {
-        let mut secrets =
-            self.key_secrets_of(|address| self.components.contains_key(address.kind()))?;
+        let mut secrets = self.key_secrets_of(|address| {
+            address.kind() == "external" || self.components.contains_key(address.kind())
+        })?;
         secrets.extend(self.method_secrets()?);
 
         secrets.sort_by(|one, other| one.variable.cmp(&other.variable));
@@ -214,6 +215,46 @@ impl Config {
     /// The files from which variables read their secrets.
     pub fn secret_files(&self) -> impl Iterator<Item = &Path> {
         self.scope.secret_files()
+    }
+
+    /// The file from which a variable reads its secret, if it has one.
+    #[doc(hidden)]
+    pub fn secret_file(&self, variable: &str) -> Option<&Path> {
+        match self.scope.source(variable)? {
+            SecretSource::File(path, _) => Some(path),
+            SecretSource::Command(..) => None,
+        }
+    }
+
+    /// The block, name and value of each key provider's attribute that takes a string from a
+    /// variable. It omits those that need a source which has not been read, and might prompt.
+    #[doc(hidden)]
+    pub fn known_strings(&self) -> Vec<(&Address, &str, Secret)> {
+        let evaluator = self.evaluator();
+        let read = evaluator.read_secrets().unwrap_or_default();
+        let is_unread = |name: &&str| {
+            self.scope
+                .source(name)
+                .is_some_and(|source| !source.prints_environment())
+                && read.iter().all(|secret| secret.variable != *name)
+        };
+        let unread: Vec<_> = self.scope.variable_names().filter(is_unread).collect();
+
+        let mut found = Vec::new();
+        for address in self.addresses(PluginKind::KeyProvider) {
+            for attribute in self.attributes(address) {
+                let value = &attribute.value;
+                if evaluator.varies(value)
+                    && !unread
+                        .iter()
+                        .any(|name| evaluator.has_variable(value, name))
+                    && let Ok(hcl::Value::String(text)) = evaluator.evaluate(value)
+                {
+                    found.push((address, attribute.name.as_str(), text.into()));
+                }
+            }
+        }
+        found
     }
 
     /// Identifies a variable's `command` or `file`. If the result is equal for two configurations,

@@ -398,7 +398,7 @@ impl<'a> Evaluator<'a> {
     }
 
     /// The local values that an expression refers to. Fails if it uses an unknown name.
-    fn locals_in(self, value: &Expression) -> Result<BTreeSet<String>, ConfigError> {
+    pub(crate) fn locals_in(self, value: &Expression) -> Result<BTreeSet<String>, ConfigError> {
         self.scope
             .symbols
             .locals_in(&value.expression)

@@ -73,6 +73,11 @@ impl SecretSource {
             .map_err(|problem| message!("{name} ", then = problem))
     }
 
+    /// Whether the source only passes on an environment variable.
+    pub(crate) fn prints_environment(&self) -> bool {
+        matches!(self, Self::Command(words, _) if words.len() == 2 && words[0] == "printenv")
+    }
+
     /// Identifies the source by the file's resolved path, or by the command and the resolved paths
     /// of the files in its arguments. The directory is left out: a command is assumed to depend on
     /// it only through those files.

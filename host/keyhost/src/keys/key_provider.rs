@@ -26,6 +26,7 @@
 pub mod metadata;
 pub mod output;
 
+pub(crate) mod block_digest;
 pub(crate) mod checks;
 pub(crate) mod class;
 pub(crate) mod costs;
@@ -63,7 +64,7 @@ use crate::error::{Error, Result};
 use chain::{Chain, Evaluation, Node, Strength};
 use checks::confirm::{confirm_all, confirm_chain};
 use checks::round_trip::{self, Recovery};
-use checks::{disclosure, passphrase};
+use checks::{disclosure, passphrase, reference};
 use key_cache::KeyCache;
 use metadata::{MetadataError, Purpose, StoredMetadata};
 use output::{DecryptionKey, Output};
@@ -185,6 +186,15 @@ impl<'a> KeyProviders<'a> {
     /// [`Error`] if either key is unavailable.
     pub fn provide_recoverable(&self, address: &Address, purpose: &Purpose) -> Result<Output> {
         self.with_decryption_key(address, purpose, || self.new_key(address))
+    }
+
+    /// As [`KeyProviders::provide_recoverable`], with the [`KeyProviders::session_key`].
+    ///
+    /// # Errors
+    /// [`Error`] if either key is unavailable.
+    #[doc(hidden)]
+    pub fn provide_session_key(&self, address: &Address, purpose: &Purpose) -> Result<Output> {
+        self.with_decryption_key(address, purpose, || self.session_key(address))
     }
 
     /// As [`KeyProviders::provide_recoverable`], but also succeeds for a user who may encrypt and
@@ -360,7 +370,7 @@ impl<'a> KeyProviders<'a> {
     /// again. Returns the result of `generate` only if the secrets are confirmed.
     ///
     /// # Errors
-    /// [`Error::Config`] for a secret that is an unresolved reference to a password manager, then
+    /// [`Error::Config`] for a secret that is an unresolved reference, such as `op://…`, then
     /// the errors of `generate`, then [`Error::Config`] for a secret that differs from its source.
     pub fn confirmed<T: Send>(
         &self,
@@ -373,14 +383,14 @@ impl<'a> KeyProviders<'a> {
             // encrypt-only key, which then comes from the secrets that this process has read.
             if self.keys.was_generated_here(address) {
                 let chain = self.chain(address)?;
-                passphrase::refuse_references(self.config, &chain)?;
+                reference::refuse(self.config, &chain)?;
                 confirm_chain(self, address, &chain)?;
             }
             return Ok(key);
         }
 
         let chain = self.chain(address)?;
-        passphrase::refuse_references(self.config, &chain)?;
+        reference::refuse(self.config, &chain)?;
 
         let (key, confirmed) = side_by_side(
             || generate(address),
@@ -510,10 +520,8 @@ impl<'a> KeyProviders<'a> {
             node.provider
                 .provide(WantedKey::New, inputs, graph)
                 .map(Arc::new)
-        });
-        // The warning is due even if the evaluation failed.
-        passphrase::warn_about_stray_bytes(self, &chain, new.as_ref().ok());
-        let new = new?;
+        })?;
+        passphrase::record_key_material(self, &chain, &new);
         let key = new.compute(&self.keys.derived)?;
 
         let recovery = round_trip::check(self, address, &new, &key)?;
@@ -532,6 +540,7 @@ impl<'a> KeyProviders<'a> {
             },
             metadata: new.metadata,
         };
+        block_digest::record(self, address, &mut output.metadata)?;
         // Any key gets its copy for the recovery keys here, whether or not it is a team key.
         team::recovery::add_entry(self, &chain, &mut output)?;
         Ok((output, recovery))
@@ -587,14 +596,11 @@ impl<'a> KeyProviders<'a> {
     ) -> Result<Evaluation> {
         let request = WantedKey::Stored(stored);
         let fingerprints = chain.fingerprints(stored);
-        let evaluation = chain.evaluate(request, strength, |node, inputs, graph| {
+        chain.evaluate(request, strength, |node, inputs, graph| {
             self.keys.response(node, &fingerprints, || {
                 node.provider.provide(request, inputs, graph)
             })
-        });
-
-        passphrase::warn_about_stray_bytes(self, chain, evaluation.as_ref().ok());
-        evaluation
+        })
     }
 
     /// Derives a key, unless it reuses the salt of an earlier key with another iteration count.

@@ -19,9 +19,11 @@ use keyhost_secrets::message::{Explain, Message, message};
 
 use super::cache::Cache;
 use super::callbacks::{Callbacks, Unattended, prompter};
+use super::key_provider::KeyProviders;
 use super::key_provider::metadata::StoredMetadata;
 use super::key_provider::output::{DecryptionKey, Output};
 use super::readers::{RECOVERY_KEY, Recipient};
+use super::team::error::TeamError;
 use super::team::trace::Trace;
 use crate::error::{Error, Result};
 #[cfg(not(feature = "age"))]
@@ -89,6 +91,26 @@ impl RecoveryIdentity {
                 metadata_keys: vec![RECOVERY_KEY.to_owned()],
             })
         })
+    }
+}
+
+/// Adds to the `error` of a new key that a recovery identity is no substitute for the provider.
+pub(crate) fn explain_failed_write(providers: &KeyProviders<'_>, error: Error) -> Error {
+    let is_unavailable = matches!(
+        error,
+        Error::Native { .. } | Error::Call { .. } | Error::Team(TeamError::Locked { .. })
+    );
+    if !is_unavailable || !providers.has_recovery_identity() {
+        return error;
+    }
+
+    Error::Other {
+        message: error
+            .explain()
+            .or_help(error.help())
+            .cause(&"a recovery key only decrypts, and this command needs a key to write with")
+            .help("to write without that key, see docs/guide/recovery.md#the-key-service-is-down"),
+        blame: error.blame(),
     }
 }
 

@@ -140,7 +140,9 @@ impl<'a> StateEncryption<'a> {
             identity,
             ..Source::default()
         };
-        self.seal_with_key(plaintext, kind, self.new_key()?, source)
+        let new_key = self.new_key()?;
+        self.refuse_odd_passphrase()?;
+        self.seal_with_key(plaintext, kind, new_key, source)
     }
 
     /// Encrypts a state with a key that the primary method's provider has already returned.
@@ -168,8 +170,13 @@ impl<'a> StateEncryption<'a> {
             super::team::branch::check_dropped_readers(self.providers, provider, &source.metadata)?;
         }
 
+        let new_key = new_key?;
+        if opened.by_fallback || self.providers.has_recovery_identity() {
+            self.refuse_odd_passphrase()?;
+        }
+
         Ok(Rotated {
-            sealed: self.seal_with_key(opened.plaintext, kind, new_key?, source)?,
+            sealed: self.seal_with_key(opened.plaintext, kind, new_key, source)?,
             opened_by: opened.method,
             by_fallback: opened.by_fallback,
         })
@@ -201,7 +208,7 @@ impl<'a> StateEncryption<'a> {
         let Some(address) = self.target.methods[0].method.key_provider() else {
             return Ok(false);
         };
-        Ok(Drift::of(self.providers, address, &source.metadata)?.is_outdated())
+        Drift::of(self.providers, address, &source.metadata)?.needs_rotation()
     }
 
     /// `if_authenticated` applies to a state that `aes_gcm` decrypts. Any other is parsed whole.
@@ -330,6 +337,17 @@ impl<'a> StateEncryption<'a> {
             by_fallback: position > 0,
             is_altered: false,
         })
+    }
+
+    /// Call this unless the data has the primary method's key already. The store is exempt, because
+    /// its tokens can be replaced, and it may share the passphrase of existing states.
+    fn refuse_odd_passphrase(&self) -> Result<()> {
+        match self.target.methods[0].method.key_provider() {
+            Some(address) if self.target.name != TargetName::Storage => {
+                self.providers.refuse_odd_passphrase(address)
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Obtains the key with which the primary method encrypts one file.

@@ -314,6 +314,7 @@ impl TeamBlock {
         let members: Vec<_> = file.contents.members.iter().collect();
         let secret = self
             .try_members(providers, &file.name, &members, max_effort)
+            .map_err(|error| recovery::note_own_key(self, providers, &file.contents, error))
             .inspect_err(|error| {
                 // A lower effort has skipped members, so a later attempt may still succeed.
                 if max_effort == Effort::Any {
@@ -415,6 +416,16 @@ impl TeamBlock {
             key: self.key_option().cloned().map(Box::new),
         })
     }
+}
+
+/// Whether this process has the current secret of the states' team key.
+pub(crate) fn is_unlocked(providers: &KeyProviders<'_>) -> bool {
+    let address = providers.blocks.team_of(&TargetName::State);
+    let team = address.and_then(|address| Team::load(providers, &address).ok());
+    team.is_some_and(|team| {
+        let id = team.file.contents.current().reference.id;
+        providers.teams.unlocked.secrets.lock().contains_key(&id)
+    })
 }
 
 /// Fails unless this configuration could unlock the team key behind `address` in a command of

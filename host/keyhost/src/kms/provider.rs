@@ -12,6 +12,7 @@
 //! A block keeps its *earlier* grants, so that data under an earlier master key stays readable.
 
 use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
@@ -42,6 +43,8 @@ struct KmsProvider {
     transport: HttpTransport,
     /// Whether the component is `http_kms`, whose description the operator writes in the block.
     is_described_by_block: bool,
+    /// Whether the service has refused the block's credentials.
+    has_refused: AtomicBool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -142,6 +145,7 @@ fn configure(
     let credentials = Credentials::new(protocol.scheme, settings, &protocol.host)?;
     let transport = HttpTransport::new(&protocol, credentials, settings).map_err(setup_error)?;
     Ok(Box::new(KmsProvider {
+        has_refused: AtomicBool::new(false),
         protocol,
         transport,
         is_described_by_block,
@@ -301,6 +305,9 @@ impl KmsProvider {
             .or_help(Some(help));
         if matches!(error, Error::Status(401 | 403, _)) {
             message = message.help(RESTART_AFTER_LOGIN);
+            let has_credentials = !matches!(self.transport.credentials, Credentials::None);
+            self.has_refused
+                .fetch_or(has_credentials, Ordering::Relaxed);
         }
 
         // Never return `AccessDenied`, which would let the user encrypt without a successful
@@ -357,6 +364,10 @@ impl KeyProvider for KmsProvider {
 
     fn warnings(&self) -> Vec<String> {
         self.transport.credentials.warnings()
+    }
+
+    fn has_refused_credentials(&self) -> bool {
+        self.has_refused.load(Ordering::Relaxed)
     }
 
     fn may_prompt(&self) -> bool {

@@ -19,6 +19,7 @@ pub(super) mod readers;
 pub(super) mod relatives;
 pub(super) mod running;
 pub(super) mod secrets;
+pub(super) mod selection_log;
 pub(super) mod team_key;
 pub(super) mod watch;
 
@@ -56,6 +57,8 @@ use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::checks::confirm::given_secrets;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::output::{DecryptionKey, Output};
+use crate::keys::key_provider::selection::writer;
+use crate::keys::recovery;
 use crate::paths::{canonical, directory_of};
 use difference::Comparison;
 use invocation::Invocation;
@@ -96,6 +99,8 @@ pub struct Agent {
     pub(super) outdated: Mutex<BTreeSet<PathBuf>>,
     /// The runner's cache of the backends for which `tofu` has reported that they lack workspaces.
     pub(crate) without_workspaces: Mutex<BTreeSet<BackendType>>,
+    /// The environment variables that were removed because they hold a passphrase.
+    passphrase_variables: Mutex<BTreeSet<OsString>>,
     /// The warnings about the choice of a key, in order.
     key_warnings: Mutex<Vec<Message>>,
     /// The text of every warning that has been shown.
@@ -132,6 +137,7 @@ impl Agent {
             was_used: AtomicBool::new(false),
             outdated: Mutex::default(),
             without_workspaces: Mutex::default(),
+            passphrase_variables: Mutex::default(),
             key_warnings: Mutex::default(),
             warnings: Mutex::default(),
         })
@@ -299,6 +305,10 @@ impl Agent {
         let (local_key, result) = side_by_side(prepare_local_key, prepare_new_keys);
         if result.is_ok() {
             unlock_identities(&session, local_key.is_some());
+        } else {
+            // `tofu` may not start now, and its first request would have logged this.
+            let address = writer(providers, &TargetName::State);
+            selection_log::log_selection(self, unit, providers, address.as_slice());
         }
         result
     }
@@ -341,7 +351,9 @@ impl Agent {
     pub(crate) fn encryption_key(&self, session: &Session, address: &Address) -> Result<Output> {
         self.check_given_secrets(session, address)?;
         let providers = session.providers();
-        providers.confirmed(address, |address| providers.session_key(address))
+        providers
+            .confirmed(address, |address| providers.session_key(address))
+            .map_err(|error| recovery::explain_failed_write(providers, error))
     }
 
     /// Refuses to encrypt with a supplied secret that may be meant for another configuration.
@@ -475,6 +487,14 @@ impl Agent {
         let configs: Vec<_> = loaded.iter().map(|loaded| &loaded.config).collect();
         let names = self.environment().iter().map(|(name, _)| name);
         secrets::remove(names, &configs, child);
+
+        for loaded in &loaded {
+            let session = self.session(loaded);
+            for name in secrets::passphrase_variables(session.providers(), self.environment()) {
+                child.env_remove(&name);
+                self.passphrase_variables.lock().insert(name);
+            }
+        }
     }
 
     /// The variables whose `TF_VAR_…` value is set, but hidden from the command.

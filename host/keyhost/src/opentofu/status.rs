@@ -40,11 +40,11 @@ use super::state_resolution::neighbour;
 use super::state_resolution::passed_over::PassedOver;
 use super::state_resolution::resolver::Unit;
 use crate::error::Result;
-use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::class::Class;
 use crate::keys::key_provider::key_version::KeyVersion;
 use crate::keys::key_provider::metadata::{LOCATION_KEY, StoredMetadata};
 use crate::keys::key_provider::selection::before_rekey;
+use crate::keys::key_provider::{KeyProviders, block_digest};
 use crate::keys::migration::Migration;
 use crate::keys::overridden;
 use crate::keys::readers::{RECOVERY_KEY, Readers};
@@ -410,7 +410,8 @@ impl Status {
         let providers = read
             .stored
             .keys()
-            .filter(|key| ![RECOVERY_KEY, LOCATION_KEY].contains(&key.as_str()));
+            .filter(|key| ![RECOVERY_KEY, LOCATION_KEY].contains(&key.as_str()))
+            .filter(|key| !block_digest::is_entry(key));
         Self {
             exists: true,
             encrypted: read.method.is_some() || read.failure.is_some(),

@@ -7,7 +7,7 @@ const RENDERER: [&str; 1] = ["host/secrets/src/message.rs"];
 
 /// The files that call `Message::parse`, because an interface there has a whole message in a
 /// `String`. A new interface must take a `Message` instead.
-const ADAPTERS: [&str; 23] = [
+const ADAPTERS: [&str; 24] = [
     "compliance/src/untrusted.rs",
     "host/cli/src/commands/state/rewrite.rs",
     "host/cli/src/commands/status/text.rs",
@@ -18,6 +18,7 @@ const ADAPTERS: [&str; 23] = [
     "host/keyhost/src/error.rs",
     "host/keyhost/src/error/tofu.rs",
     "host/keyhost/src/keys/envelope.rs",
+    "host/keyhost/src/keys/key_provider/checks/passphrase.rs",
     "host/keyhost/src/keys/log_file.rs",
     "host/keyhost/src/kms/credentials.rs",
     "host/keyhost/src/kms/error.rs",

@@ -23,7 +23,7 @@ use zeroize::Zeroizing;
 
 use super::encryption::{encrypt, is_post_quantum};
 use super::identities::{Attempt, Identities, PrivateKey, Prompt, decrypt};
-use super::public_key::PublicKey;
+use super::public_key::{PublicKey, Rejected};
 use super::recipients::Recipients;
 use super::text;
 use super::wrapped_key::{WrappedKey, damaged};
@@ -55,23 +55,32 @@ impl Key {
             .map_err(|reason| Error::Configuration(reason.to_string()))
     }
 
-    /// Parses a file with one key per line. `name` is its name in errors.
+    /// Parses a file with one key per line. `name` is its name in errors. Also returns the place of
+    /// each well-formed key that age cannot use, such as an ECDSA key, with the reason.
     ///
     /// # Errors
-    /// [`Error::Configuration`] if the file has no key, or has a key that [`Key::parse`] refuses.
-    pub fn parse_file(bytes: &[u8], name: &str) -> Result<Vec<Self>> {
+    /// [`Error::Configuration`] if the file has a malformed key, or no usable one.
+    pub fn parse_file(bytes: &[u8], name: &str) -> Result<(Vec<Self>, Vec<String>)> {
         let text = files::decode(bytes, name).map_err(Error::Configuration)?;
-        let keys = text::lines(&text)
-            .map(|(number, line)| {
-                Self::parse(line)
-                    .map_err(|reason| Error::Configuration(format!("{name}:{number}: {reason}")))
-            })
-            .collect::<Result<Vec<_>>>()?;
+
+        let mut keys = Vec::new();
+        let mut skipped = Vec::new();
+        for (number, line) in text::lines(&text) {
+            let at_line = |reason: &Rejected| format!("{name}:{number}: {reason}");
+            match PublicKey::parse(line) {
+                Ok(key) => keys.push(Self(key)),
+                Err(reason @ Rejected::Unsupported(_)) => skipped.push(at_line(&reason)),
+                Err(reason) => return Err(Error::Configuration(at_line(&reason))),
+            }
+        }
 
         if keys.is_empty() {
-            return Err(Error::Configuration(format!("{name} has no public keys")));
+            let reason = skipped.into_iter().next();
+            return Err(Error::Configuration(
+                reason.unwrap_or_else(|| format!("{name} has no public keys")),
+            ));
         }
-        Ok(keys)
+        Ok((keys, skipped))
     }
 
     /// The keys of an `age` or `recovery` block.

@@ -61,16 +61,11 @@ pub(super) fn client(warnings: &mut Vec<String>) -> Result<ClientBuilder> {
         client = client.max_attempts(retries.saturating_add(1));
     }
 
-    for (name, is_set) in [
-        ("RATE_LIMIT", variable("RATE_LIMIT").is_some()),
-        ("SRV_LOOKUP", flag("SRV_LOOKUP", warnings)),
-    ] {
-        if is_set {
-            warnings.push(format!(
-                "{} is ignored: keyhost does not support it",
-                full_name(name)
-            ));
-        }
+    if flag("SRV_LOOKUP", warnings) {
+        warnings.push(format!(
+            "{} is ignored: keyhost does not support it",
+            full_name("SRV_LOOKUP")
+        ));
     }
 
     Ok(client)

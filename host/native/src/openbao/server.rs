@@ -1,6 +1,7 @@
 //! Authenticated requests to the server.
 
 use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use keyhost_http::{
@@ -14,7 +15,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::environment::{self, full_name, variable};
+use super::environment::{self, variable};
 use super::login::{Login, Role};
 use crate::files::read_credential;
 use crate::provider::{Error, RESTART_AFTER_LOGIN, Result, Settings, TRY_LATER};
@@ -54,6 +55,8 @@ pub(super) struct Server {
     login: Login,
     /// The tokens from keyhost's own logins. The last one is current.
     issued: Mutex<Vec<Secret>>,
+    /// Whether the server has refused a token or a login.
+    pub(super) has_refused: AtomicBool,
     pub(super) warnings: Vec<String>,
 }
 
@@ -62,13 +65,6 @@ impl Server {
         let mut warnings = Vec::new();
         let Attributes { address } = remote::attributes(settings)?;
         let agent = variable("AGENT_ADDR");
-        if address.is_some() && agent.is_some() && address != agent {
-            warnings.push(format!(
-                "{} is ignored because address is set; OpenTofu would use the agent",
-                full_name("AGENT_ADDR")
-            ));
-        }
-
         let address = address.or(agent).or_else(|| variable("ADDR"));
         let address = address
             .as_deref()
@@ -95,6 +91,7 @@ impl Server {
             namespace,
             login: Login::new(settings, &mut warnings)?,
             issued: Mutex::default(),
+            has_refused: AtomicBool::new(false),
             warnings,
         })
     }
@@ -135,6 +132,11 @@ impl Server {
             return response
                 .json()
                 .ok_or_else(|| Error::Failed(format!("{self} sent an unexpected response")));
+        }
+
+        if matches!(response.status.as_u16(), 401 | 403) && !matches!(self.login, Login::Anonymous)
+        {
+            self.has_refused.store(true, Ordering::Relaxed);
         }
 
         let identity = self.login.identity();
@@ -179,6 +181,8 @@ impl Server {
         let request = role.authenticate(self.request(&path)?)?;
         let response = self.client.send(&request)?;
         if !response.status.is_success() {
+            let is_refusal = matches!(response.status.as_u16(), 400 | 401 | 403);
+            self.has_refused.fetch_or(is_refusal, Ordering::Relaxed);
             let identity = self.login.identity();
             let message = message!(
                 "{self} rejected the login of {identity}",

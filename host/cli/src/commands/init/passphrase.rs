@@ -1,17 +1,18 @@
 //! The generated passphrase: a file beside the configuration, which must stay out of Git.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::path::Path;
+use std::fs::{self, DirBuilder};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, anyhow, bail, ensure};
 use keyhost::defaults;
 use keyhost::unit::{is_listed_by_git, nested_configs};
 use keyhost_config::paths::canonical;
 use keyhost_secrets::crypto::random;
-use keyhost_secrets::file;
 use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
+use keyhost_secrets::{env_path, file};
 use zeroize::Zeroizing;
 
 use super::gitignore;
@@ -20,6 +21,9 @@ use crate::files;
 
 /// The name of the passphrase file.
 pub(in crate::commands) const FILE: &str = gitignore::PASSPHRASE;
+
+/// Where the copies of generated passphrases are, below the user's data directory.
+const COPIES: &str = "keyhost/passphrases";
 
 /// The length of a new passphrase before it is encoded, in bytes.
 const LENGTH: usize = 32;
@@ -84,12 +88,42 @@ pub(super) fn create(config: &Path, advice: &Advice) -> anyhow::Result<String> {
     let ignored = ignore(config)?;
     let bytes = Secret::new(random::bytes(LENGTH)?);
     let text = Zeroizing::new(hex::encode(bytes.expose()) + "\n");
+    let copy = keep_copy(config, &text).map_err(|error| {
+        anyhow!(message!(
+            "cannot keep a copy of the passphrase outside the checkout",
+            causes = error.chain().map(ToString::to_string),
+            help = "set XDG_DATA_HOME to a directory that you can write"
+        ))
+    })?;
     files::create(&secret, text.as_bytes(), 0o600)?;
 
     let name = files::shown(&secret);
     Ok(format!(
-        "wrote {name}: back it up, since the state cannot be decrypted without it\n{ignored}"
+        "wrote {name}: back it up, since the state cannot be decrypted without it\nkept a copy in {}\n{ignored}",
+        files::shown(&copy)
     ))
+}
+
+/// Saves the passphrase in the data directory, because `git clean -xdf` deletes an ignored file.
+/// States may still need an earlier passphrase of the same directory, so no copy is replaced.
+fn keep_copy(config: &Path, text: &str) -> anyhow::Result<PathBuf> {
+    let original = canonical(files::parent(config));
+    let directory = env_path::data_home()
+        .context("HOME is not set")?
+        .join(COPIES)
+        .join(original.strip_prefix("/").unwrap_or(&original));
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(&directory)
+        .with_context(|| format!("{} cannot be created", files::shown(&directory)))?;
+
+    let copy = (1..=u32::MAX)
+        .map(|number| directory.join(format!("{FILE}.{number}")))
+        .find(|copy| fs::symlink_metadata(copy).is_err())
+        .context("there are too many copies")?;
+    files::create(&copy, text.as_bytes(), 0o600)?;
+    Ok(copy)
 }
 
 /// Adds the passphrase file to the `.gitignore` beside `config`, and returns a report. Fails if Git

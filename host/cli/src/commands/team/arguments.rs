@@ -46,6 +46,9 @@ pub(super) fn members(arguments: &[PathBuf]) -> anyhow::Result<Vec<NewMember>> {
         } else {
             let bytes = files::read_up_to(path, MAXIMUM_SIZE)?;
             members.extend(NewMember::keys(&bytes, path)?);
+            for reason in NewMember::skipped_keys(&bytes, path) {
+                crate::stderr::note(&format!("note: skipping {reason}"));
+            }
         }
     }
     Ok(members)

@@ -4,4 +4,5 @@ pub(crate) mod confirm;
 pub(super) mod disclosure;
 pub(super) mod exposure;
 pub(super) mod passphrase;
+pub(super) mod reference;
 pub(crate) mod round_trip;

@@ -4,7 +4,7 @@
 use keyhost_config::reference::Address;
 use keyhost_policy::descriptor::AttributeType;
 use keyhost_secrets::crypto::kdf::Kdf;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text::sanitize;
 use serde_json::Value;
@@ -14,7 +14,7 @@ use super::class::Class;
 use super::graph::DerivationGraph;
 use super::metadata::{Purpose, StoredMetadata};
 use super::provider::{Provider, Trust, WantedKey};
-use crate::error::Result;
+use crate::error::{Error, Result};
 
 /// The fields of the metadata that are compared if a block has no complete recipe.
 const PARAMETERS: [&str; 5] = [
@@ -29,7 +29,27 @@ const PARAMETERS: [&str; 5] = [
 /// rekey would remove that difference.
 const SAMPLES: usize = 16;
 
-/// Describes each setting of the `stored` key that a new key of the provider would not have.
+/// The result of comparing a stored key with a new one.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Differences {
+    /// Describes each setting of the stored key that a new key would not have.
+    pub(crate) found: Vec<String>,
+    /// Says for each block that could not be compared why, and what to do.
+    pub(crate) unchecked: Vec<Message>,
+}
+
+impl Differences {
+    /// Records that `subject` needs a new key for comparison, which failed with `error`.
+    pub(crate) fn add_unchecked(&mut self, subject: &str, error: &Error) {
+        self.unchecked.push(message!(
+            "cannot compare {subject}, because that needs a new key",
+            cause = error.explain().without_help(),
+            help = "run the check with credentials that may also encrypt"
+        ));
+    }
+}
+
+/// Compares the settings of the `stored` key with those of a new key of the provider.
 ///
 /// # Errors
 /// If a component accepts the stored metadata, but returns no recipe for a new key.
@@ -37,20 +57,26 @@ pub(crate) fn differences(
     providers: &KeyProviders<'_>,
     address: &Address,
     stored: &StoredMetadata,
-) -> Result<Vec<String>> {
-    let mut lines = Vec::new();
+) -> Result<Differences> {
+    let mut differences = Differences::default();
     for block in providers.config.providers_behind(address) {
         let name = providers.config.metadata_key(&block)?;
         let Some(entry) = stored.get(name) else {
             continue;
         };
 
-        lines.extend(match providers.blocks.class(&block) {
-            Some(Class::Recipe) => of_recipe(providers, &block, name, stored)?,
-            _ => of_fields(providers, &block, name, entry),
-        });
+        if providers.blocks.class(&block) == Some(Class::Recipe) {
+            differences
+                .found
+                .extend(of_recipe(providers, &block, name, stored)?);
+            continue;
+        }
+        match of_fields(providers, &block, name, entry) {
+            Ok(lines) => differences.found.extend(lines),
+            Err(error) => differences.add_unchecked(&format!("the costs of {block}"), &error),
+        }
     }
-    Ok(lines)
+    Ok(differences)
 }
 
 fn of_recipe(
@@ -180,31 +206,21 @@ fn without(steps: &[Step], others: &[Step]) -> Vec<Step> {
     remaining
 }
 
-/// This needs a new key, which a role that may only decrypt cannot create. That causes a warning.
+/// This needs a new key, which a role that may only decrypt cannot create.
 fn of_fields(
     providers: &KeyProviders<'_>,
     block: &Address,
     name: &str,
     entry: &str,
-) -> Vec<String> {
+) -> Result<Vec<String>> {
     let old = fields(entry);
     if old.is_empty() {
-        return Vec::new();
+        return Ok(Vec::new());
     }
 
-    match providers.provide(block, &Purpose::Encrypt) {
-        Ok(new) => {
-            let new = new.metadata.get(name).map(|entry| fields(entry));
-            compare_settings(name, &old, &new.unwrap_or_default())
-        }
-        Err(error) => {
-            providers.user.warn_once(&message!(
-                "the costs of {block} were not compared, because that needs a new key",
-                cause = error
-            ));
-            Vec::new()
-        }
-    }
+    let new = providers.provide(block, &Purpose::Encrypt)?;
+    let new = new.metadata.get(name).map(|entry| fields(entry));
+    Ok(compare_settings(name, &old, &new.unwrap_or_default()))
 }
 
 fn fields(entry: &str) -> Settings {

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use keyhost_config::reference::Address;
+use keyhost_secrets::message::Message;
 use keyhost_secrets::sha256::Digest;
 use parking_lot::Mutex;
 
@@ -36,6 +37,10 @@ pub(crate) struct KeyCache {
     /// had another value when it was read again, as a fresh token does, but both values gave the
     /// same key. [`confirm`](super::checks::confirm) runs that test once for each pair.
     pub(super) proven_credentials: Cache<(Address, String), ()>,
+    /// For each provider, the result of [`passphrase`](super::checks::passphrase)'s check.
+    pub(super) odd_passphrases: Cache<Address, Option<Message>>,
+    /// The blocks and names of the passphrases from which a new key was derived.
+    pub(super) key_material: Mutex<BTreeSet<(Address, String)>>,
     /// The providers for which this process, and not the agent, has generated a key.
     generated_here: Mutex<BTreeSet<Address>>,
     /// For each provider whose new keys this user cannot decrypt, the reason.

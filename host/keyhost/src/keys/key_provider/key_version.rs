@@ -146,6 +146,9 @@ pub(crate) enum Unchecked {
     TimedOut,
     #[error("the KMS did not name its key version")]
     Unnamed,
+    /// The KMS has refused this user's credentials. Holds the summary of the error.
+    #[error("{0}")]
+    Refused(String),
     /// The summary of the error.
     #[error("{0}")]
     Failed(String),
@@ -229,7 +232,12 @@ fn version_of_new_key(provider: &NativeProvider) -> Result<String, Unchecked> {
     let new = provider
         .inner
         .new_key()
-        .map_err(|error| Unchecked::failed(&error))?;
+        .map_err(|error| match Unchecked::failed(&error) {
+            Unchecked::Failed(summary) if provider.inner.has_refused_credentials() => {
+                Unchecked::Refused(summary)
+            }
+            other => other,
+        })?;
     KeyVersion::of(&new.metadata, Some(Class::Kms))
         .recorded()
         .ok_or(Unchecked::Unnamed)

@@ -8,6 +8,7 @@ use keyhost_secrets::message::{Explain, Message, message};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
+use super::block_digest;
 use super::graph::weakness::Weakness;
 
 /// Stored metadata by metadata key: a provider's address, or its `encrypted_metadata_alias`. Each
@@ -131,6 +132,10 @@ fn describe_found(wanted: &str, found: &[String]) -> Message {
 
 /// Joins sanitized metadata keys for a message. A long list is truncated.
 pub(crate) fn listed(keys: &[String]) -> String {
+    let keys: Vec<_> = keys
+        .iter()
+        .filter(|key| !block_digest::is_entry(key))
+        .collect();
     let more = match keys.len().saturating_sub(MAXIMUM_LISTED_KEYS) {
         0 => String::new(),
         more => format!(" and {more} more"),

@@ -21,6 +21,9 @@ pub(crate) trait RemoteKeys: Send + Sync {
 
     fn skipped_recipients(&self, address: &Address) -> Result<Option<Vec<String>>>;
 
+    /// The text of `KeyProviders::odd_passphrase`, which is empty if there is none.
+    fn odd_passphrase(&self, address: &Address) -> Result<Option<String>>;
+
     /// Like `stored_key`, but fails unless the key is strong enough to protect new data too.
     fn lasting_key(
         &self,

@@ -18,7 +18,7 @@ use super::provider::component::{CheckedBlocks, ComponentProvider};
 use super::provider::native::NativeProvider;
 use super::registry::{Configure, ProviderType, Registry};
 use crate::built_in;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, failure};
 use crate::keys::cache::Cache;
 use crate::keys::loaded::{Components, Loaded};
 use crate::keys::team::error::TeamError;
@@ -315,6 +315,33 @@ impl<'a> ProviderBlocks<'a> {
             inner,
             has_answered: false.into(),
         }))
+    }
+
+    /// Another provider for a native block, which has the `decoded` attributes.
+    pub(super) fn native_with(
+        &self,
+        address: &Address,
+        decoded: Decoded,
+        prompter: &Arc<dyn Prompter>,
+    ) -> Result<Arc<NativeProvider>> {
+        let configure = self
+            .registered(address)
+            .and_then(|native| native.configure.as_ref())
+            .ok_or_else(|| failure(format!("{address} is not native")))?;
+        let settings = Settings {
+            attributes: decoded.attributes,
+            secrets: decoded.secrets,
+            directory: self.config.directory().to_owned(),
+        };
+
+        let metadata_key = self.config.metadata_key(address)?;
+        self.configure_native(
+            address,
+            metadata_key,
+            configure.as_ref(),
+            settings,
+            prompter,
+        )
     }
 
     /// The provider of a native block, if [`ProviderBlocks::node`] has configured it.

@@ -6,7 +6,7 @@
 //!
 //! - the [`Readers`]: their `age_part` is the recipients of `age` blocks, their `team_part` is a
 //!   team's members and the recovery keys, and their *generation* is the team secret's version;
-//! - the *settings*: the costs of a key derivation, and the version of a KMS key;
+//! - the *settings*: the costs of a key derivation, the version of a KMS key, and an opaque block's text;
 //! - the *contexts*: values that a KMS binds to the wrapped key.
 
 use std::collections::BTreeSet;
@@ -16,10 +16,11 @@ use keyhost_config::target::TargetName;
 use keyhost_secrets::shown_text::sanitize;
 use serde_json::{Value, json};
 
-use crate::error::Result;
-use crate::keys::key_provider::key_version::VersionChange;
+use crate::error::{Result, failure};
+use crate::keys::key_provider::costs::Differences;
+use crate::keys::key_provider::key_version::{KeyVersion, VersionChange};
 use crate::keys::key_provider::metadata::{Purpose, StoredMetadata};
-use crate::keys::key_provider::{KeyProviders, costs};
+use crate::keys::key_provider::{KeyProviders, block_digest, costs};
 use crate::keys::readers::Readers;
 use crate::keys::recovery;
 use crate::keys::team::contents::Contents;
@@ -40,8 +41,8 @@ pub(crate) struct Drift {
     stored: Readers,
     /// The readers that a new key would have.
     configured: Readers,
-    /// A description of each key derivation setting and key version that differs.
-    settings: Vec<String>,
+    /// The settings that differ, or could not be compared.
+    settings: Differences,
     /// A description of each context that differs.
     contexts: Vec<String>,
 }
@@ -61,9 +62,15 @@ impl Drift {
             if let Some(entry) = metadata.get(providers.config.metadata_key(&block)?)
                 && let Some(change) = VersionChange::of(providers, &block, entry)
             {
-                drift.settings.push(format!(
+                drift.settings.found.push(format!(
                     "it needs key version {} of {block}, but the block names version {}",
                     change.stored, change.configured
+                ));
+            }
+            drift.add_transit_version(providers, &block, metadata)?;
+            if block_digest::has_changed(providers, &block, metadata)? {
+                drift.settings.found.push(format!(
+                    "{block} has changed since it encrypted the data, and may name another master key"
                 ));
             }
             if let Some(attribute) = changed_context(providers, &block, metadata) {
@@ -73,6 +80,43 @@ impl Drift {
             }
         }
         Ok(drift)
+    }
+
+    /// Compares the version of an OpenBao key with the one that wraps new keys.
+    fn add_transit_version(
+        &mut self,
+        providers: &KeyProviders<'_>,
+        block: &Address,
+        stored: &StoredMetadata,
+    ) -> Result<()> {
+        // A recovery identity is for when the service is unavailable.
+        let is_openbao = block.kind() == "openbao" && providers.blocks.registered(block).is_some();
+        if !is_openbao || providers.has_recovery_identity() {
+            return Ok(());
+        }
+
+        let name = providers.config.metadata_key(block)?;
+        let version = |metadata: &StoredMetadata| {
+            let text = KeyVersion::of(metadata.get(name)?, None).recorded()?;
+            text.parse::<u64>().ok()
+        };
+        let Some(needed) = version(stored) else {
+            return Ok(());
+        };
+
+        match providers.session_key(block) {
+            Ok(new) => {
+                if let Some(current) = version(&new.metadata).filter(|current| *current > needed) {
+                    self.settings.found.push(format!(
+                        "it needs key version {needed} of {block}, but the KMS now encrypts with version {current}"
+                    ));
+                }
+            }
+            Err(error) => self
+                .settings
+                .add_unchecked(&format!("the key version of {block}"), &error),
+        }
+        Ok(())
     }
 
     /// Compares only the readers, for `StateEncryption::changes_readers`, which has no metadata.
@@ -105,7 +149,7 @@ impl Drift {
         Ok(Self {
             stored,
             configured,
-            settings: Vec::new(),
+            settings: Differences::default(),
             contexts: Vec::new(),
         })
     }
@@ -121,14 +165,29 @@ impl Drift {
     /// Whether a new key is known to differ from the stored one.
     pub(super) fn is_outdated(&self) -> bool {
         self.stored.differs_from(&self.configured)
-            || !self.settings.is_empty()
+            || !self.settings.found.is_empty()
             || !self.contexts.is_empty()
+    }
+
+    /// Like [`Self::is_outdated`], but fails if the answer depends on a setting that was not compared.
+    pub(super) fn needs_rotation(&self) -> Result<bool> {
+        match self.settings.unchecked.first() {
+            Some(reason) if !self.is_outdated() => Err(failure(reason.clone())),
+            _ => Ok(self.is_outdated()),
+        }
     }
 
     /// Describes the differences, one in each line. A generation that is newer than the key file
     /// gets no line, although it counts for [`Self::is_outdated`].
     pub(crate) fn describe(&self) -> Vec<String> {
-        [&self.settings[..], &self.describe_readers(), &self.contexts].concat()
+        let mut lines = [
+            &self.settings.found[..],
+            &self.describe_readers(),
+            &self.contexts,
+        ]
+        .concat();
+        lines.extend(self.settings.unchecked.iter().map(ToString::to_string));
+        lines
     }
 
     fn describe_readers(&self) -> Vec<String> {

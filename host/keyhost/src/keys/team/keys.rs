@@ -27,7 +27,7 @@ mod unavailable {
             unavailable()
         }
 
-        pub(crate) fn parse_file(_: &[u8], _: &str) -> Result<Vec<Self>> {
+        pub(crate) fn parse_file(_: &[u8], _: &str) -> Result<(Vec<Self>, Vec<String>)> {
             unavailable()
         }
 

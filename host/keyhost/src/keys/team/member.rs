@@ -12,9 +12,9 @@ use super::contents::Removal;
 use super::keys::Key;
 use super::secrets::Label;
 use crate::error::{Error, Result};
-use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::provider::Provider;
+use crate::keys::key_provider::{KeyProviders, block_digest};
 use crate::keys::readers::RECOVERY_KEY;
 
 /// The maximum length, in bytes, of the description of where a member's key provider gets
@@ -44,6 +44,10 @@ impl Member {
         // Drop the copy of the key that is wrapped for the recovery recipients: a recovery key may
         // decrypt states, but must not unlock the key file.
         output.metadata.remove(RECOVERY_KEY);
+        // `services` describes the blocks instead.
+        output
+            .metadata
+            .retain(|name, _| !block_digest::is_entry(name));
 
         Ok(Self {
             secret: Label::Member.seal(&output.keys.encryption_key, secret.expose())?,

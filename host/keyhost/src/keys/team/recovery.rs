@@ -4,11 +4,14 @@ use std::sync::Arc;
 
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
+use keyhost_secrets::message::message;
+use keyhost_secrets::secret::Secret;
 
+use super::contents::Contents;
 use super::error::{TeamError, refused};
 use super::keys::Key;
 use super::member::NamedKey;
-use super::{Team, TeamProvider};
+use super::{Team, TeamBlock, TeamProvider, private_keys};
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::chain::Chain;
@@ -70,6 +73,44 @@ pub(crate) fn unrecoverable(providers: &KeyProviders<'_>, address: &Address) -> 
         || contents.member_keys().next().is_some()
             && includes_members(&providers.chain(address).ok()?);
     (!has_recipient).then_some(team)
+}
+
+/// Explains a failure to unlock, if the user has offered a recovery key as if it were a member's.
+pub(super) fn note_own_key(
+    block: &TeamBlock,
+    providers: &KeyProviders<'_>,
+    contents: &Contents,
+    mut error: TeamError,
+) -> TeamError {
+    let TeamError::Locked {
+        causes, is_member, ..
+    } = &mut error
+    else {
+        return error;
+    };
+
+    // The file is not authenticated, so it must not start a plugin. Such a key is `age1NAME1…`.
+    let needs_no_plugin = |key: &&NamedKey| {
+        let text = key.0.encoded();
+        text.starts_with("ssh-") || text.matches('1').count() == 1
+    };
+    let prompter = providers.user.prompter();
+    let is_own = |key: &&NamedKey| {
+        let sample = key.0.wrap_secret(&Secret::new(vec![0; 32]), &prompter);
+        sample.is_ok_and(|file| private_keys(block).fit(&[&file[..]]))
+    };
+
+    let mut keys = contents.recovery.iter().filter(needs_no_plugin);
+    if let Some(key) = keys.find(is_own) {
+        // This user must not be advised to add that key as a member.
+        *is_member = true;
+        causes.push(message!(
+            "you have the recovery key {}, which decrypts states, but cannot unlock the file or write",
+            key.name(),
+            help = "to read a state, pass that key with `--recovery-identity FILE`"
+        ));
+    }
+    error
 }
 
 /// Refuses a key in the `recovery` block that the team's key file does not list, so that an old

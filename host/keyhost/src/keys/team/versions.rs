@@ -46,6 +46,10 @@ pub struct MemberVersion {
     #[doc(hidden)]
     #[serde(skip)]
     pub has_changed_block: bool,
+    /// Whether the KMS has refused this user's credentials. Unlike absent ones, that fails a check.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub is_refused: bool,
 }
 
 impl MemberVersion {
@@ -159,6 +163,7 @@ fn member_version(
             .map(|reason| sanitize(&reason.to_string())),
         has_changed_block: edited_version.is_some()
             || matches!(current, Err(Unchecked::Changed | Unchecked::OpaqueChanged)),
+        is_refused: matches!(current, Err(Unchecked::Refused(_))),
         current: current.ok().flatten(),
     })
 }

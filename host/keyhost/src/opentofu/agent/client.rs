@@ -251,6 +251,14 @@ impl RemoteKeys for Client {
         }
     }
 
+    fn odd_passphrase(&self, address: &Address) -> Result<Option<String>> {
+        match self.send(Operation::OddPassphrase(address.to_string()))? {
+            None => Ok(None),
+            Some(Response::Text(text)) => Ok(Some(text.to_string())),
+            Some(_) => Err(unexpected_response()),
+        }
+    }
+
     /// Like `stored_key`, but fails unless the key is strong enough to protect new data too.
     fn lasting_key(
         &self,

@@ -86,6 +86,8 @@ pub(crate) enum Operation {
     LastingKey(String, StoredMetadata),
     /// The reasons why configured recipients get no copy of new keys, one per line.
     SkippedRecipients(String),
+    /// Why the passphrase of the provider at this address may not encrypt new data. Empty if it may.
+    OddPassphrase(String),
     Credentials {
         helper: Option<String>,
         action: CredentialsAction,

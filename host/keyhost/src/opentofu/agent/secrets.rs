@@ -2,8 +2,9 @@
 //!
 //! `tofu`, its providers and its provisioners would otherwise inherit keyhost's passphrases. So
 //! `exec` removes every `KEYHOST_VAR_…`, the `TF_VAR_…` of each sensitive variable of the
-//! configurations loaded so far, the age identity and an inherited `TF_ENCRYPTION`. The exception
-//! is `shares_environment`, which `--keep-env` and a migration with a module's method turn on.
+//! configurations loaded so far, any variable whose value is one of their passphrases, the age
+//! identity and an inherited `TF_ENCRYPTION`. The exception is `shares_environment`, which
+//! `--keep-env` and a migration with a module's method turn on.
 //!
 //! A process that lacks a variable's value could silently use a default. Two things prevent that:
 //!
@@ -12,8 +13,10 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
+use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::process::Command;
+use std::sync::Arc;
 use std::{env, path};
 
 use keyhost_config::Config;
@@ -21,18 +24,70 @@ use keyhost_config::inputs::{Inputs, OWN_PREFIX, Rank, TF_ENCRYPTION};
 use keyhost_config::module_values::{declares, used_variables};
 use keyhost_config::origin::Origin;
 use keyhost_config::outline::lacks_value;
+use keyhost_config::reference::Address;
+use keyhost_policy::descriptor::AttributeType;
+use keyhost_policy::kind::PluginKind;
+use keyhost_policy::log::NoLog;
+use keyhost_sandbox::component::cache::Cache;
 use keyhost_secrets::message::message;
 
 use super::Agent;
 use crate::error::{Result, UnitError};
+use crate::keys::key_provider::KeyProviders;
 use crate::opentofu::state_resolution::command_line::CommandLine;
 use crate::opentofu::state_resolution::enclosing::Enclosing;
 use crate::opentofu::state_resolution::environment::Environment;
 use crate::paths::module_name;
 
+/// The environment variable with private keys.
+pub(crate) const AGE_IDENTITY: &str = "KEYHOST_AGE_IDENTITY";
+
+/// No key is derived from fewer bytes. A shorter value, such as "", may be in any variable.
+const MINIMUM_PASSPHRASE_LENGTH: usize = 16;
+
 /// Removes the variables that hold keyhost's secrets from a command's environment.
 pub fn remove_secrets(config: &Config, child: &mut Command) {
     remove(env::vars_os().map(|(name, _)| name), &[config], child);
+
+    let providers = KeyProviders::new(config, Cache::none(), Arc::new(NoLog));
+    for name in passphrase_variables(&providers, &Environment::current()) {
+        child.env_remove(name);
+    }
+}
+
+/// The variables of `environment` whose value is a passphrase from which a key is derived, such as
+/// the one that `command = ["printenv", "STATE_PASSPHRASE"]` reads. This never prompts.
+pub(super) fn passphrase_variables(
+    providers: &KeyProviders<'_>,
+    environment: &Environment,
+) -> Vec<OsString> {
+    let mut names = Vec::new();
+    for (block, attribute, value) in providers.config.known_strings() {
+        let passphrase = value.expose().trim_ascii();
+        let mut holders = environment
+            .iter()
+            .filter(|(_, text)| text.as_bytes().trim_ascii() == passphrase)
+            .map(|(name, _)| name)
+            .peekable();
+
+        // Asking for the attribute's type loads its component, so that comes last.
+        if passphrase.len() >= MINIMUM_PASSPHRASE_LENGTH
+            && holders.peek().is_some()
+            && is_passphrase(providers, block, attribute)
+        {
+            names.extend(holders);
+        }
+    }
+    names
+}
+
+/// The secret of a block that sends requests may be a credential that `tofu` needs too.
+fn is_passphrase(providers: &KeyProviders<'_>, block: &Address, attribute: &str) -> bool {
+    providers.blocks.is_offline(block)
+        && providers.blocks.descriptor(block).is_ok_and(|descriptor| {
+            let declared = descriptor.attribute(attribute);
+            declared.is_some_and(|declared| declared.kind == AttributeType::Passphrase)
+        })
 }
 
 pub(super) fn remove(
@@ -43,7 +98,7 @@ pub(super) fn remove(
     for name in names {
         let text = name.to_string_lossy();
         if sensitive_variable(configs, &text).is_some()
-            || [TF_ENCRYPTION, "KEYHOST_AGE_IDENTITY"].contains(&&*text)
+            || [TF_ENCRYPTION, AGE_IDENTITY].contains(&&*text)
             || text.starts_with(OWN_PREFIX)
         {
             child.env_remove(&name);
@@ -64,21 +119,26 @@ fn is_sensitive(configs: &[&Config], variable: &str) -> bool {
         .any(|name| name == variable)
 }
 
-/// The sensitive variables that have a `TF_VAR_…` here, whether or not the agent hides them.
+/// Whether the agent has removed a variable's `TF_VAR_…` because its value is a passphrase.
+fn holds_passphrase(agent: &Agent, variable: &str) -> bool {
+    let name = OsString::from(format!("TF_VAR_{variable}"));
+    agent.passphrase_variables.lock().contains(&name)
+}
+
+/// The variables whose `TF_VAR_…` here is a secret, whether or not the agent hides them.
 pub(super) fn secret_variables(agent: &Agent) -> Vec<String> {
     let loaded = agent.resolver.loader.loaded();
     let configs: Vec<_> = loaded.iter().map(|loaded| &loaded.config).collect();
     agent
         .environment()
         .iter()
-        .filter_map(|(name, _)| Some(sensitive_variable(&configs, name.to_str()?)?.to_owned()))
+        .filter_map(|(name, _)| Some(name.to_str()?.strip_prefix("TF_VAR_")?.to_owned()))
+        .filter(|name| is_sensitive(&configs, name) || holds_passphrase(agent, name))
         .collect()
 }
 
 /// Fails if a `tofu` in `module` would apply a default in place of a value that the agent hides.
 /// `theirs` is that `tofu`'s environment.
-///
-/// Only warns if the system does not show `tofu`'s arguments, because they may set the variable.
 pub(crate) fn check_hidden(
     agent: &Agent,
     module: &Path,
@@ -101,10 +161,14 @@ pub(crate) fn check_hidden(
         // Any configuration that declares the variable can work out where `tofu` gets it from. The
         // origin is `ModuleDefault` for the module's default, and `Default` if no source was found.
         let value = theirs.value(&variable);
-        loaded
+        let origin = loaded
             .iter()
-            .find_map(|one| one.config.tofu_origin(name, Some(module), value, &options))
-            .is_some_and(|(origin, _)| matches!(origin, Origin::Default | Origin::ModuleDefault(_)))
+            .find_map(|one| one.config.tofu_origin(name, Some(module), value, &options));
+        match origin {
+            Some((origin, _)) => matches!(origin, Origin::Default | Origin::ModuleDefault(_)),
+            // The variable is only the module's, and has the value of one of keyhost's passphrases.
+            None => value.is_none(),
+        }
     };
 
     let is_unread = command.why_inexact().is_some() && command.arguments().is_empty();
@@ -116,17 +180,20 @@ pub(crate) fn check_hidden(
         return Ok(());
     };
     let verb = if is_unread { "may" } else { "would" };
-    let message = message!(
+    let summary = message!(
         "tofu {verb} use the default of var.{name} in {}, although TF_VAR_{name} is set",
-        module_name(module),
-        cause = "keyhost's configuration has a sensitive variable of that name, so keyhost hides its value",
-        help = "if the value is only for keyhost, set KEYHOST_VAR_{name} instead; otherwise rename one of the two variables"
+        module_name(module)
     );
-
-    if is_unread {
-        agent.warn_about_key(&message);
-        return Ok(());
-    }
+    let configs: Vec<_> = loaded.iter().map(|loaded| &loaded.config).collect();
+    let message = if is_sensitive(&configs, &name) {
+        summary
+            .cause(&"keyhost's configuration has a sensitive variable of that name, so keyhost hides its value")
+            .help(format!("if the value is only for keyhost, set KEYHOST_VAR_{name} instead; otherwise rename one of the two variables"))
+    } else {
+        summary
+            .cause(&"its value is a passphrase of keyhost's, so keyhost hides it")
+            .help("if the module needs that passphrase, pass --keep-env to `keyhost exec`")
+    };
     Err(UnitError::DifferentInputs(message).into())
 }
 
@@ -154,7 +221,8 @@ pub(crate) fn enclosing(agent: &Agent) -> Enclosing {
     let is_inherited = |name: &str, rank: Rank| match rank {
         // `TF_VAR_…`
         Rank::ModuleEnvironment => {
-            agent.options.shares_environment || !is_sensitive(&configs, name)
+            agent.options.shares_environment
+                || !(is_sensitive(&configs, name) || holds_passphrase(agent, name))
         }
         // `KEYHOST_VAR_…`
         Rank::Environment => agent.options.shares_environment,
@@ -223,4 +291,15 @@ fn given_values<'a>(
         sources.entry(name).or_default().push(source);
     }
     sources
+}
+
+/// Whether the agent's clients may lack a secret from the environment that unlocks `config`'s keys.
+pub(crate) fn hides_key_of(agent: &Agent, config: &Config) -> bool {
+    let uses_private_key = config
+        .addresses(PluginKind::KeyProvider)
+        .any(|address| matches!(address.kind(), "team" | "age"));
+    let hides_private_key = agent.environment().get(AGE_IDENTITY).is_some();
+    let hides_passphrase = !agent.passphrase_variables.lock().is_empty();
+
+    (uses_private_key && hides_private_key) || (config.has_secret_command() && hides_passphrase)
 }

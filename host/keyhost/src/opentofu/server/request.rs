@@ -131,6 +131,11 @@ fn perform(
             let reasons = providers.skipped_recipients(&parse(address)?)?;
             Ok(Response::Text(reasons.join("\n").into()))
         }
+        Operation::OddPassphrase(address) => {
+            let odd = providers.odd_passphrase(&parse(address)?)?;
+            let text = odd.as_ref().map(ToString::to_string).unwrap_or_default();
+            Ok(Response::Text(text.into()))
+        }
         Operation::SharedKey(address, _) => {
             shared_key(agent, &session, loaded, caller, &parse(address)?)
         }

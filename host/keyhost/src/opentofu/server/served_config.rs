@@ -6,7 +6,8 @@
 //! under `exec`.
 //!
 //! Otherwise it serves the *root* configuration, with which `exec` started. If a request names
-//! another one, the agent serves that only if it uses a variable that the client did not inherit.
+//! another one, the agent serves that only if the client did not inherit a variable or a key that it
+//! uses, or if the agent has unlocked its team key.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,9 +16,10 @@ use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::message;
 
 use crate::error::Result;
+use crate::keys::team;
 use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::protocol::{AgentRequest, Operation};
-use crate::opentofu::agent::secrets::enclosing;
+use crate::opentofu::agent::secrets::{enclosing, hides_key_of};
 use crate::opentofu::state_resolution::caller::Caller;
 use crate::opentofu::state_resolution::command_check::check_command;
 use crate::opentofu::state_resolution::loader::Loaded;
@@ -68,7 +70,10 @@ pub(super) fn served_config(agent: &Agent, request: &AgentRequest) -> Result<Opt
     if !is_helper && selects_other_keys(agent, &loaded, caller) {
         return Ok(None);
     }
-    if !is_root && !needs_agent_inputs(agent, &loaded, is_helper) {
+    let is_needed = is_root
+        || needs_agent_inputs(agent, &loaded, is_helper)
+        || (is_in_repository(agent, config) && has_key_of(agent, &loaded));
+    if !is_needed {
         return Ok(None);
     }
 
@@ -76,6 +81,11 @@ pub(super) fn served_config(agent: &Agent, request: &AgentRequest) -> Result<Opt
         check_command(&resolver.lookup, &loaded.config, site, caller)?;
     }
     Ok(Some(loaded))
+}
+
+/// Whether the client would have to unlock a key of the configuration again, or could not.
+fn has_key_of(agent: &Agent, loaded: &Arc<Loaded>) -> bool {
+    hides_key_of(agent, &loaded.config) || team::is_unlocked(agent.session(loaded).providers())
 }
 
 fn is_in_repository(agent: &Agent, config: &Path) -> bool {

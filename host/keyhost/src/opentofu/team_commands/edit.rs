@@ -9,7 +9,6 @@
 
 use std::collections::BTreeSet;
 use std::mem;
-use std::slice;
 
 use keyhost_config::reference::Address;
 use keyhost_secrets::message::message;
@@ -128,7 +127,7 @@ impl TeamKey<'_> {
         let contents = &mut draft.contents;
         let secret = &draft.secrets[draft.secrets.len() - 1];
 
-        let mut unchanged: Vec<&Address> = Vec::new();
+        let mut unchanged = Vec::new();
         let mut replaced = Vec::new();
         for new in members {
             let id = new.id();
@@ -153,11 +152,12 @@ impl TeamKey<'_> {
                 (Candidate::Provider(address), Some(index))
                     if self.matches_block(&contents.members[index], &draft.secrets) =>
                 {
-                    unchanged.push(address);
+                    unchanged.push(address.clone());
                 }
                 (Candidate::Provider(address), _) => {
                     self.refuse_team_member(address)?;
                     self.refuse_replaced_key(address, contents, &draft.secrets)?;
+                    self.providers.refuse_odd_passphrase(address)?;
                     // A replacement needs this entry too, because the next generation goes only to
                     // providers whose entry matches their block.
                     let member = Member::for_provider(self.providers, address, secret)?;
@@ -172,12 +172,13 @@ impl TeamKey<'_> {
             self.check_limits(contents)?;
         }
 
-        // A new generation renews the `unchanged` entries too, so they need no warning then.
         if !replaced.is_empty() {
             return self.remove_old_keys(draft, &replaced);
         }
-        for address in unchanged {
-            self.warn_if_opaque(address);
+        // An *opaque* provider, such as an `external` program, does not show which master key it
+        // uses. That may have changed although the block is the same, so its entry is renewed.
+        if !self.providers.blocks.opaque_behind(&unchanged).is_empty() {
+            return self.start_generation(draft, Vec::new());
         }
         Ok(())
     }
@@ -231,7 +232,7 @@ impl TeamKey<'_> {
                 continue;
             }
 
-            let differences = costs::differences(self.providers, address, &key.metadata)?;
+            let differences = costs::differences(self.providers, address, &key.metadata)?.found;
             if !differences.is_empty() {
                 self.providers.user.warn_once(&message!(
                     "the entry for {address} does not have the block's settings",
@@ -241,21 +242,6 @@ impl TeamKey<'_> {
             }
         }
         Ok(())
-    }
-
-    /// An *opaque* provider, such as an `external` program, does not show which master key it uses.
-    /// The user may have changed that key and expect a new entry, although the block is the same.
-    fn warn_if_opaque(&self, address: &Address) {
-        let opaque = self
-            .providers
-            .blocks
-            .opaque_behind(slice::from_ref(address));
-        if !opaque.is_empty() {
-            self.providers.user.warn_once(&message!(
-                "the entry for {address} was not renewed, because its block has not changed",
-                help = "if the provider has a new master key, run `keyhost team rotate` before you disable the old one"
-            ));
-        }
     }
 
     /// Whether a provider's entry has the configured key and context, such as `encryption_context`.

@@ -84,12 +84,19 @@ impl NewMember {
         Ok(Self::of_argument(key, "", &siblings))
     }
 
-    /// The public keys in a file.
+    /// The place of each key that [`NewMember::keys`] skips, with the reason.
+    #[doc(hidden)]
+    pub fn skipped_keys(bytes: &[u8], path: &Path) -> Vec<String> {
+        Key::parse_file(bytes, &shown_text::path(path))
+            .map_or_else(|_| Vec::new(), |(_, skipped)| skipped)
+    }
+
+    /// The public keys in a file, except those that cannot be used for encryption, such as ECDSA keys.
     ///
     /// # Errors
-    /// If the file has no key, or a key that is malformed or cannot be used for encryption.
+    /// If the file has a malformed key, or no usable one.
     pub fn keys(bytes: &[u8], path: &Path) -> Result<Vec<Self>> {
-        let keys = Key::parse_file(bytes, &shown_text::path(path))
+        let (keys, _skipped) = Key::parse_file(bytes, &shown_text::path(path))
             .map_err(|error| refused(error.explain().help(HELP)))?;
 
         let stem = path.file_stem().and_then(OsStr::to_str).unwrap_or_default();

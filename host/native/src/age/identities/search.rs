@@ -240,7 +240,11 @@ impl SearchFailure {
 
         // Explain how to name a key, unless the user has done so and it was unmatched.
         let may_be_elsewhere = has_tried_all && (is_default || !reports_mismatch);
-        if is_default && let Some(help) = help_for_ignored_key() {
+        if is_default && let Some(name) = empty_variable() {
+            summary = summary.cause(&format!("{name} is set, but empty")).help(
+                "check the name of the secret that sets it; a job for a fork gets no secrets",
+            );
+        } else if is_default && let Some(help) = help_for_ignored_key() {
             summary = summary.help(help);
         } else if may_be_elsewhere {
             summary = summary.help(format!(
@@ -255,6 +259,13 @@ impl SearchFailure {
         }
         Error::AccessDenied(summary.causes(problems).to_string())
     }
+}
+
+/// A CI system passes the empty string for a secret that is missing, or that the job may not read.
+fn empty_variable() -> Option<&'static str> {
+    [KEYS_VARIABLE, FILE_VARIABLE, COMMAND_VARIABLE]
+        .into_iter()
+        .find(|name| env::var_os(name).is_some_and(|value| value.is_empty()))
 }
 
 /// The help for a user who may have supplied a key in a way that this process does not see. It

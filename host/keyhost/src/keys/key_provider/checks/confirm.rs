@@ -13,11 +13,13 @@
 //! | Provider | Its secret is | A second value that differs |
 //! |---|---|---|
 //! | Offline (`is_offline`), such as `pbkdf2` | An input of the key | Is refused |
-//! | A network component (`is_network`) | An input, or a token | Must recover the same key |
+//! | A network component or an `external` program (`is_opaque`) | An input, or a token | Must recover the same key |
 //! | Any other, such as a KMS | A credential | Is never read |
 //!
-//! `derives_keys` is true for the first two rows. A *chain* is a provider and those whose keys are
-//! its input.
+//! A *chain* is a provider and those whose keys are its input.
+//!
+//! A state may already have a given passphrase that differs from its source. So for the keys of states
+//! and plans, that difference is left to [`super::passphrase`], through [`differs_from_source`].
 //!
 //! `key_secrets` and its variants read no source. They list the given secrets, and those that were
 //! read when a block was evaluated, as `providers.chain` does. No other secret is confirmed.
@@ -42,6 +44,7 @@ use crate::keys::key_provider::chain::{Chain, Strength};
 use crate::keys::key_provider::class::Class;
 use crate::keys::key_provider::output::Output;
 use crate::keys::key_provider::provider::WantedKey;
+use crate::keys::key_provider::selection::writer;
 use verifier::Verifier;
 
 /// Confirms, while the user can still be prompted, the secrets that have been read or given and may
@@ -57,7 +60,7 @@ pub(crate) fn confirm_all(providers: &KeyProviders<'_>) -> Result<()> {
     // a verifier.
     let decrypting = confirm_targets(providers)?;
     let of_plugins = providers_of_plugins(providers);
-    confirm_network_keys(providers, &of_plugins)?;
+    confirm_opaque_keys(providers, &of_plugins)?;
     confirm_offline_except(providers, &decrypting)?;
     confirm_read_secrets(providers, &of_plugins)?;
     require_same(providers, &providers.config.method_secrets()?)
@@ -150,10 +153,10 @@ fn providers_of_plugins(providers: &KeyProviders<'_>) -> BTreeSet<Address> {
         .collect()
 }
 
-/// Confirms the network components among `addresses`, which [`confirm_offline_except`] leaves out.
-fn confirm_network_keys(providers: &KeyProviders<'_>, addresses: &BTreeSet<Address>) -> Result<()> {
+/// Confirms the opaque providers among `addresses`, which [`confirm_offline_except`] leaves out.
+fn confirm_opaque_keys(providers: &KeyProviders<'_>, addresses: &BTreeSet<Address>) -> Result<()> {
     for address in addresses {
-        if is_network(providers, address)
+        if is_opaque(providers, address)
             && let Ok(chain) = providers.chain(address)
         {
             confirm_ahead(providers, address, &chain)?;
@@ -173,8 +176,15 @@ fn confirm_ahead(providers: &KeyProviders<'_>, address: &Address, chain: &Chain<
     }
 }
 
-fn is_network(providers: &KeyProviders<'_>, address: &Address) -> bool {
-    providers.blocks.class(address) == Some(Class::Network)
+fn is_opaque(providers: &KeyProviders<'_>, address: &Address) -> bool {
+    providers
+        .blocks
+        .class(address)
+        .is_some_and(Class::is_opaque)
+}
+
+fn may_derive_key(providers: &KeyProviders<'_>, address: &Address) -> bool {
+    providers.blocks.is_offline(address) || is_opaque(providers, address)
 }
 
 /// The secrets of a provider's chain whose value came from the environment or the command line
@@ -201,7 +211,7 @@ pub(crate) fn given_secrets(
 /// The secrets that may be inputs of a chain's key.
 fn secrets_of(providers: &KeyProviders<'_>, chain: &Chain<'_>) -> Result<Vec<KeySecret>> {
     Ok(providers.config.key_secrets_of(|address| {
-        chain.nodes().any(|node| node.address == *address) && providers.blocks.derives_keys(address)
+        chain.nodes().any(|node| node.address == *address) && may_derive_key(providers, address)
     })?)
 }
 
@@ -239,7 +249,7 @@ fn require_same(providers: &KeyProviders<'_>, secrets: &[KeySecret]) -> Result<(
     Ok(())
 }
 
-/// Accepts a secret's two values only if a network component gets it, and the whole chain gives the
+/// Accepts a secret's two values only if an opaque provider gets it, and the whole chain gives the
 /// same key with both. That fails if an offline block of the chain derives its key from it too.
 fn require_same_key_with_both(
     providers: &KeyProviders<'_>,
@@ -250,7 +260,7 @@ fn require_same_key_with_both(
     let blocks = providers.config.providers_behind(address);
     let is_sent = providers
         .config
-        .key_secrets_of(|block| blocks.contains(block) && is_network(providers, block))?
+        .key_secrets_of(|block| blocks.contains(block) && is_opaque(providers, block))?
         .iter()
         .any(|sent| sent.variable == secret.variable);
     if !is_sent {
@@ -284,7 +294,7 @@ fn recovers(
 ) -> Result<bool> {
     let mut chain = providers.chain(address)?;
     for node in chain.levels.iter_mut().flatten() {
-        if !providers.blocks.derives_keys(&node.address) {
+        if !may_derive_key(providers, &node.address) {
             continue;
         }
 
@@ -292,6 +302,15 @@ fn recovers(
         let decoded = providers
             .config
             .decode_with(other, &node.address, &node.descriptor)?;
+        // A program gets a secret as an argument, so its command may differ.
+        if providers.blocks.class(&node.address) == Some(Class::Program) {
+            let prompter = providers.user.prompter();
+            node.provider = providers
+                .blocks
+                .native_with(&node.address, decoded, &prompter)?;
+            continue;
+        }
+
         let references: Vec<_> = node.references().cloned().collect();
         let first = mem::replace(&mut node.decoded, decoded);
         // Only secrets may differ. A plain attribute could name another master key.
@@ -308,11 +327,66 @@ fn recovers(
     Ok(stored.compute(&providers.keys.derived)? == new.keys.encryption_key)
 }
 
+/// Whether a given secret of the offline block behind `provider` is not the one that its source has.
+/// A source that cannot be read, as is common in CI, shows no difference.
+pub(super) fn differs_from_source(
+    providers: &KeyProviders<'_>,
+    secret: &KeySecret,
+    provider: &Address,
+) -> bool {
+    // `compare_with_source` runs no command then, because most callers only decrypt.
+    if secret.is_asked && !providers.user.callbacks.can_prompt() {
+        return providers.config.matches_source(secret) == Some(false);
+    }
+
+    let blocks = providers.config.providers_behind(provider);
+    let is_offline = blocks
+        .iter()
+        .all(|block| providers.blocks.is_offline(block));
+    let other = compare_with_source(providers, secret, is_offline.then_some(provider));
+    other.is_ok_and(|other| other.is_some())
+}
+
+/// Like [`compare_with_source`], but omits a difference that [`differs_from_source`] reports. The
+/// source is read all the same, while it can prompt.
+fn read_again(
+    providers: &KeyProviders<'_>,
+    secret: &KeySecret,
+    provider: Option<&Address>,
+) -> SecondRead {
+    let other = compare_with_source(providers, secret, provider)?;
+    Ok(other.filter(|_| !(secret.is_given && is_passphrase_of_states(providers, secret))))
+}
+
+/// Whether the keys of states or plans are derived from a secret, and no key of the store or of a
+/// plugin, which no state can confirm.
+fn is_passphrase_of_states(providers: &KeyProviders<'_>, secret: &KeySecret) -> bool {
+    let config = providers.config;
+    let behind = |name: &TargetName| {
+        writer(providers, name).map_or_else(BTreeSet::new, |root| config.providers_behind(&root))
+    };
+    let uses_secret = |block: &Address| {
+        let secrets = config.key_secrets_of(|other| other == block);
+        secrets.is_ok_and(|all| all.iter().any(|other| other.variable == secret.variable))
+    };
+
+    let mut users = behind(&TargetName::State);
+    users.extend(behind(&TargetName::Plan));
+    users.retain(uses_secret);
+
+    let mut others = behind(&TargetName::Storage);
+    others.extend(providers_of_plugins(providers));
+
+    !users.is_empty()
+        && users.iter().all(|block| providers.blocks.is_offline(block))
+        && !others.iter().any(uses_secret)
+}
+
 /// Reads a secret's source again, and returns the second value if it differs from the first.
 ///
 /// `provider` is the one whose key computes the secret's verifier. A stored verifier from any other
 /// derivation may allow cheaper guesses of the secret, so it is erased. With `None`, any is.
-fn read_again(
+fn compare_with_source(
     providers: &KeyProviders<'_>,
     secret: &KeySecret,
     provider: Option<&Address>,

@@ -1,88 +1,196 @@
-//! Recognizes passphrases that are probably not what the user meant.
+//! Recognizes an *odd* passphrase: one that is probably not what the user meant, or is not secret.
+//!
+//! A carriage return from a `.env` file, for example, would become part of a key that the real
+//! passphrase does not give. Nothing is trimmed, because OpenTofu derives its key from the same bytes.
+//!
+//! An odd passphrase may not become the key of any state, plan or team member. Data that has it
+//! already loses nothing by another write, so that stays allowed. The callers know which case they
+//! have: for `tofu`, the result is an *unknown* of `opentofu::server::key_check`.
 
-use keyhost_config::Config;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+
+use keyhost_config::inputs::OWN_PREFIX;
+use keyhost_config::reference::Address;
+use keyhost_config::source::ConfigError;
 use keyhost_policy::descriptor::AttributeType;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Message, message, shell_word};
 use keyhost_secrets::secret::Secret;
-use keyhost_secrets::shown_text::is_invisible;
+use keyhost_secrets::shown_text::{self, is_invisible};
 
+use super::confirm::differs_from_source;
 use crate::error::Result;
+use crate::git;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::chain::{Chain, Evaluation, Node};
+use crate::keys::key_provider::class::Class;
 use crate::keys::key_provider::graph::block::SecretUse;
 
-/// Prefixes of secret references that another tool should have resolved, each with that tool's
-/// name.
-const REFERENCES: [(&str, &str); 5] = [
-    ("op://", "`op run` or `op read`"),
-    ("keeper://", "`ksm exec`"),
-    ("ref+vault://", "`vals`"),
-    ("ENC[AES256_GCM,", "`sops exec-env`"),
-    ("${{", "GitHub Actions"),
-];
+/// The group's and others' write permission bits.
+const WRITABLE_BY_OTHERS: u32 = 0o022;
 
-/// Warns once per passphrase about whitespace or invisible characters that are probably unintended.
-/// They are not trimmed, because existing keys depend on them. A credential, such as a PEM file,
-/// gets a warning only if `evaluation` derives the key from it.
-pub(crate) fn warn_about_stray_bytes(
+impl KeyProviders<'_> {
+    /// Call this before the provider's key protects data that does not have it yet.
+    pub(crate) fn refuse_odd_passphrase(&self, address: &Address) -> Result<()> {
+        match self.odd_passphrase(address)? {
+            Some(message) => Err(ConfigError::from(message).into()),
+            None => Ok(()),
+        }
+    }
+
+    /// Describes the first odd passphrase in a provider's chain. This reads the chain's secrets.
+    pub(crate) fn odd_passphrase(&self, address: &Address) -> Result<Option<Message>> {
+        let is_component = |block: &Address| {
+            self.blocks.is_offline(block) || self.blocks.class(block) == Some(Class::Network)
+        };
+        let blocks = self.config.providers_behind(address);
+        if !blocks.iter().any(is_component) {
+            return Ok(None);
+        }
+
+        if let Some(remote) = &self.remote
+            && let Some(text) = remote.odd_passphrase(address)?
+        {
+            return Ok((!text.is_empty()).then(|| Message::parse(&text)));
+        }
+
+        self.keys.odd_passphrases.get_or_try_insert(address, || {
+            let chain = self.chain(address)?;
+            for (node, name, value) in passphrases(&chain) {
+                let Some(problem) = problem(self, address, node, name, value)? else {
+                    continue;
+                };
+                if is_key_material(self, address, node, name)? {
+                    let block = &node.address;
+                    return Ok(Some(message!("`{name}` of {block} ", then = problem)));
+                }
+            }
+            Ok(None)
+        })
+    }
+}
+
+/// What is wrong with the `value` of the attribute `name`, in a block of the chain of `root`.
+fn problem(
+    providers: &KeyProviders<'_>,
+    root: &Address,
+    node: &Node<'_>,
+    name: &str,
+    value: &str,
+) -> Result<Option<Message>> {
+    if let Some(problem) = stray_bytes(value) {
+        return Ok(Some(message!(
+            "{problem}, which would become part of the key",
+            help = "supply only the passphrase itself"
+        )));
+    }
+    if is_one_character(value) {
+        return Ok(Some(message!(
+            "is one repeated character, like a masked value or a placeholder",
+            help = "supply the real passphrase, or generate one with `openssl rand -hex 32`"
+        )));
+    }
+
+    let config = providers.config;
+    for secret in config.key_secrets_of(|block| *block == node.address)? {
+        let variable = &secret.variable;
+        if !config.attribute_uses(&node.address, name, variable) {
+            continue;
+        }
+
+        if secret.is_given
+            && providers.blocks.is_offline(&node.address)
+            && differs_from_source(providers, &secret, root)
+        {
+            return Ok(Some(message!(
+                "has a given value that differs from the `file` or `command` of var.{variable}",
+                help = "unset {OWN_PREFIX}{variable}, or update the source"
+            )));
+        }
+        if !secret.is_given
+            && let Some(file) = config.secret_file(variable)
+            && let Some(problem) = exposed_file(file, config.directory())
+        {
+            return Ok(Some(problem));
+        }
+    }
+    Ok(None)
+}
+
+/// Why others could choose or learn the passphrase in `file`, for a configuration in `directory`.
+fn exposed_file(file: &Path, directory: &Path) -> Option<Message> {
+    // A pipe has no such path.
+    let real = file.canonicalize().ok()?;
+    let metadata = real.metadata().ok().filter(|found| found.is_file())?;
+    let name = shown_text::path(file);
+
+    if metadata.mode() & WRITABLE_BY_OTHERS != 0 {
+        return Some(message!(
+            "comes from {name}, which other users can write",
+            help = "check its contents, and run `chmod 600 {}`",
+            shell_word(&name)
+        ));
+    }
+
+    // Another repository, such as one for a home directory, is not shared with this one's readers.
+    let directory = directory.join(".").canonicalize().ok()?;
+    let is_listed = |options: &[&str]| git::is_listed_by_git(&real, options);
+    if !real.starts_with(git::worktree(&directory)?)
+        || !is_listed(&["--cached", "--others", "--exclude-standard"])
+    {
+        return None;
+    }
+
+    Some(if is_listed(&["--cached"]) {
+        message!(
+            "comes from {name}, which Git tracks",
+            help = "run `git rm --cached {}`, and add the file to .gitignore; if it was committed, choose another passphrase",
+            shell_word(&name)
+        )
+    } else {
+        message!(
+            "comes from {name}, which Git does not ignore",
+            help = "add the file to .gitignore"
+        )
+    })
+}
+
+/// A component with network access may take a credential, such as a PEM file, which can have any
+/// form. Only a new key shows whether the host derives it from the attribute.
+fn is_key_material(
+    providers: &KeyProviders<'_>,
+    root: &Address,
+    node: &Node<'_>,
+    name: &str,
+) -> Result<bool> {
+    if node.provider.secret_use() == SecretUse::KeyMaterial {
+        return Ok(true);
+    }
+
+    providers.session_key(root)?;
+    let attribute = (node.address.clone(), name.to_owned());
+    Ok(providers.keys.key_material.lock().contains(&attribute))
+}
+
+/// Records the passphrases from which a `new` key is derived, for [`is_key_material`].
+pub(crate) fn record_key_material(
     providers: &KeyProviders<'_>,
     chain: &Chain<'_>,
-    evaluation: Option<&Evaluation>,
+    new: &Evaluation,
 ) {
     for (node, name, value) in passphrases(chain) {
-        let address = &node.address;
-        if let Some(problem) = stray_bytes(value)
-            && is_key_material(node, value, evaluation)
-            && providers.user.is_new_warning(format!("{address}.{name}"))
-        {
-            let message = message!(
-                "`{name}` {problem}, which becomes part of the key",
-                help = "supply only the passphrase itself; data that is already encrypted still needs the exact old value, as a fallback"
-            );
-            providers
-                .blocks
-                .components
-                .log
-                .warn(&address.to_string(), &message.to_string());
+        let value = Secret::new(value.as_bytes().to_vec());
+        if new.graph.derives_from(new.key(), &value) {
+            let attribute = (node.address.clone(), name.to_owned());
+            providers.keys.key_material.lock().insert(attribute);
         }
     }
-}
-
-fn is_key_material(node: &Node<'_>, value: &str, evaluation: Option<&Evaluation>) -> bool {
-    if node.provider.secret_use() == SecretUse::KeyMaterial {
-        return true;
-    }
-
-    let value = Secret::new(value.as_bytes().to_vec());
-    evaluation.is_some_and(|evaluation| evaluation.graph.derives_from(evaluation.key(), &value))
-}
-
-pub(crate) fn refuse_references(config: &Config, chain: &Chain<'_>) -> Result<()> {
-    for (node, name, value) in passphrases(chain) {
-        // `docker run --env-file` keeps the quotes around a value, so look past an opening quote.
-        let value = value.trim_start().trim_start_matches(['"', '\'']);
-        if let Some((prefix, tool)) = REFERENCES
-            .iter()
-            .find(|(prefix, _)| value.starts_with(prefix))
-        {
-            let message = format!(
-                "`{name}` is an unresolved {prefix}… reference, which cannot encrypt new data"
-            );
-            let help = format!(
-                "resolve it with {tool}; if data is already encrypted with the reference, keep that in a fallback method"
-            );
-            return Err(config
-                .attribute_error(&node.address, name, message)
-                .help(help)
-                .into());
-        }
-    }
-
-    Ok(())
 }
 
 /// The block, name and value of every passphrase attribute.
-fn passphrases<'a>(chain: &'a Chain<'_>) -> impl Iterator<Item = (&'a Node<'a>, &'a str, &'a str)> {
+pub(super) fn passphrases<'a>(
+    chain: &'a Chain<'_>,
+) -> impl Iterator<Item = (&'a Node<'a>, &'a str, &'a str)> {
     chain.nodes().flat_map(|node| {
         node.decoded
             .secrets
@@ -97,7 +205,15 @@ fn passphrases<'a>(chain: &'a Chain<'_>) -> impl Iterator<Item = (&'a Node<'a>, 
     })
 }
 
+fn is_one_character(value: &str) -> bool {
+    let mut characters = value.chars();
+    characters
+        .next()
+        .is_some_and(|first| characters.all(|other| other == first))
+}
+
 fn stray_bytes(value: &str) -> Option<&'static str> {
+    let is_quoted = |quote| value.starts_with(quote) && value.ends_with(quote);
     let problems = [
         (
             value.trim().contains('\n'),
@@ -119,6 +235,7 @@ fn stray_bytes(value: &str) -> Option<&'static str> {
             value.contains(is_invisible),
             "contains a no-break space or another invisible character",
         ),
+        (is_quoted('"') || is_quoted('\''), "has quotes around it"),
     ];
 
     problems

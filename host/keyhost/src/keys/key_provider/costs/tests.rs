@@ -83,7 +83,9 @@ fn comparing_recipes_reads_no_secret_and_uses_no_other_provider() {
         let address = name.parse().expect("address");
 
         assert_eq!(
-            differences(&providers, &address, &stored).expect("recipes"),
+            differences(&providers, &address, &stored)
+                .expect("recipes")
+                .found,
             [format!(
                 r#"hash_function of {name} is "sha256", but "sha512" is configured"#
             )]

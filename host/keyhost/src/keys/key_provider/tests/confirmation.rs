@@ -33,6 +33,10 @@ impl RemoteKeys for DecliningAgent {
         Ok(None)
     }
 
+    fn odd_passphrase(&self, _: &Address) -> Result<Option<String>> {
+        Ok(None)
+    }
+
     fn lasting_key(&self, _: &Address, _: &StoredMetadata) -> Result<Option<DecryptionKey>> {
         Ok(None)
     }

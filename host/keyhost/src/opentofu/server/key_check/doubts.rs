@@ -22,6 +22,7 @@ use keyhost_config::reference::Address;
 use keyhost_secrets::message::{Message, message};
 
 use super::proof::{self, Proof};
+use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::selection::{self, BAO_NAMESPACE, plain_variables};
 use crate::keys::overridden::replaced_attribute;
@@ -81,6 +82,11 @@ impl Doubts {
         self.list.is_empty()
     }
 
+    pub(super) fn is_contradicted(&self) -> bool {
+        self.gravest()
+            .is_some_and(|doubt| matches!(doubt.kind, DoubtKind::Contradiction))
+    }
+
     /// The first of the doubts that are hardest to settle. Whatever settles it settles them all.
     pub(super) fn gravest(&self) -> Option<&Doubt> {
         self.list.iter().min_by_key(|doubt| match doubt.kind {
@@ -124,6 +130,26 @@ impl Doubts {
         for cause in causes.iter().flatten() {
             self.add_cause(DoubtKind::Contradiction, cause);
         }
+    }
+
+    /// Adds the odd passphrases, such as one with a trailing space. This reads the secrets, and
+    /// fails if they are unavailable.
+    pub(super) fn add_passphrases(
+        &mut self,
+        providers: &KeyProviders<'_>,
+        addresses: &[Address],
+    ) -> Result<()> {
+        // No secret is worth a prompt if the command is refused anyway.
+        if self.is_contradicted() {
+            return Ok(());
+        }
+
+        for address in addresses {
+            if let Some(message) = providers.odd_passphrase(address)? {
+                self.add(DoubtKind::Unknown(None), message);
+            }
+        }
+        Ok(())
     }
 
     /// Call this for `--migrate-to opentofu`, where `tofu` encrypts with copies of the blocks.

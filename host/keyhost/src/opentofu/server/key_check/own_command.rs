@@ -15,7 +15,7 @@ use std::path::Path;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::{Explain, Message};
 
-use super::doubts::{DoubtKind, Doubts, Rewrite};
+use super::doubts::{Doubts, Rewrite};
 use super::proof::Proof;
 use super::verdict::{Action, judge};
 use crate::error::{Result, UnitError};
@@ -75,6 +75,7 @@ pub(crate) fn check_rekey(
         workspace: Some(workspace),
     };
     doubts.add_rewrite(&comparison, tofu, &addresses, &rewrite);
+    doubts.add_passphrases(providers, &addresses)?;
 
     // In an export, `tofu` gets the new key itself, so the state cannot excuse other inputs.
     let action = match module.runner.migration {
@@ -114,10 +115,7 @@ pub(crate) fn review_inputs<'a>(
     let mut doubts = Doubts::new(providers, site.source());
     doubts.add_inputs(&comparison, tofu, &addresses);
     // Before the first write, nothing can settle an unknown, and there is no state to report on.
-    let is_contradicted = doubts
-        .gravest()
-        .is_some_and(|doubt| matches!(doubt.kind, DoubtKind::Contradiction));
-    if (is_contradicted || proof != Proof::Absent)
+    if (doubts.is_contradicted() || proof != Proof::Absent)
         && let Err(refusal) = judge_without_plan(&doubts, Action::Writes, proof)
     {
         agent.warn(&refusal.explain());

@@ -24,12 +24,13 @@ use super::proof::{self, Proof};
 use super::verdict::{Action, judge};
 use crate::error::{Error, Result};
 use crate::keys::key_provider::KeyProviders;
-use crate::keys::key_provider::selection::{self, writer};
+use crate::keys::key_provider::selection::writer;
 use crate::keys::overridden;
 use crate::keys::team::branch;
-use crate::opentofu::agent::difference::{Comparison, Tofu, effective};
+use crate::opentofu::agent::difference::{Comparison, Tofu};
 use crate::opentofu::agent::protocol::{Call, Role};
 use crate::opentofu::agent::secrets::check_hidden;
+use crate::opentofu::agent::selection_log::log_selection;
 use crate::opentofu::agent::{Agent, Options};
 use crate::opentofu::server::plan_location::{self, LocationRecord};
 use crate::opentofu::server::writes::{creates_missing_state, writes, written_backend};
@@ -39,7 +40,6 @@ use crate::opentofu::state_resolution::command_line::CommandLine;
 use crate::opentofu::state_resolution::download::Download;
 use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::resolver::Unit;
-use crate::paths::shown;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum KeySource {
@@ -195,10 +195,7 @@ impl CommandCheck<'_> {
         let plan = || proof::of_plan(providers, tofu, addresses);
 
         let mut doubts = Doubts::new(providers, module);
-        // A plan with a key of its own shows the variables, but not whether the right configuration
-        // selects the state's key.
-        let can_plan_confirm = doubts.is_empty()
-            || writer(providers, &TargetName::Plan) == writer(providers, &TargetName::State);
+        let has_right_config = doubts.is_empty();
 
         // `call::check_call` has refused this for a write, but not for a state that may be missing.
         if let Err(error) = overridden::check(providers) {
@@ -216,18 +213,37 @@ impl CommandCheck<'_> {
         if self.source == KeySource::Export {
             doubts.add_export(&comparison, addresses);
         }
-        // `rekey` has compared the branches already.
+        // `rekey` has checked the branches and the passphrases already.
         if !self.is_run_by_keyhost
             && let Some(message) = branch::outdated(providers, addresses, module)
         {
             doubts.add(DoubtKind::Contradiction, message);
         }
+        if !self.is_run_by_keyhost && !doubts.is_contradicted() {
+            // This error says more about a value that is meant for another configuration.
+            let session = agent.session(&unit.loaded);
+            for address in addresses {
+                agent.check_given_secrets(&session, address)?;
+            }
+            doubts
+                .add_passphrases(providers, addresses)
+                .inspect_err(|_| agent.suggest_workspace(unit, line))?;
+        }
+
+        // A plan with a key of its own shows the variables, but not whether the right configuration
+        // selects the state's key, or whether the state has its passphrase.
+        let can_plan_confirm = || {
+            let state = writer(providers, &TargetName::State);
+            let is_odd = |address| !matches!(providers.odd_passphrase(address), Ok(None));
+            state == writer(providers, &TargetName::Plan)
+                || (has_right_config && !state.as_ref().is_some_and(is_odd))
+        };
 
         judge(
             &doubts,
             action,
             || {
-                if can_plan_confirm {
+                if can_plan_confirm() {
                     plan()
                 } else {
                     Proof::Absent.into()
@@ -248,34 +264,6 @@ impl CommandCheck<'_> {
                 help = "remove -lock=false"
             ));
         }
-    }
-}
-
-fn log_selection(agent: &Agent, unit: &Unit, providers: &KeyProviders<'_>, addresses: &[Address]) {
-    let log = &providers.blocks.components.log;
-    if !log.shows_decisions() {
-        return;
-    }
-
-    let note = |text: String| log.decision(&shown(unit.site.source()), &text);
-    let config = shown(&unit.loaded.path);
-    let workspace = &unit.workspace;
-    note(format!("configuration {config}, workspace {workspace}"));
-
-    let selection = selection::of(providers, addresses);
-    for name in selection.variables {
-        if let Some(origin) = providers.config.variable_origin(name) {
-            note(format!("var.{name} is from {origin}"));
-        }
-    }
-    for (address, setting) in selection.settings {
-        if let Some((name, _)) = effective(setting, |name| agent.environment().value(name)) {
-            note(format!("{address} uses {name} from keyhost's environment"));
-        }
-    }
-    for address in addresses {
-        let provider = selection::describe(providers, address);
-        note(format!("the key is from {provider}"));
     }
 }
 
@@ -334,10 +322,12 @@ impl KeyProviders<'_> {
         let addresses = slice::from_ref(address);
         let environment = Environment::current();
         let caller = Caller::started_by_tofu(&environment).with_environment(&environment);
+        let may_encrypt = !caller.command.only_prints_state();
         // Most commands cause no doubt, and need no agent to find their location.
         let is_clear = caller
             .readings()
-            .all(|reading| self.is_clear_without_location(&reading, &environment, addresses));
+            .all(|reading| self.is_clear_without_location(&reading, &environment, addresses))
+            && (!may_encrypt || self.odd_passphrase(address)?.is_none());
         // Terragrunt runs `tofu` in a download directory. See `warn_if_unlisted`.
         let may_be_unlisted =
             caller.command.stores_data() && Download::containing(caller.directory()).is_some();
