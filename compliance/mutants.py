@@ -1,7 +1,8 @@
 """Measures the compliance suite with mutants of the Rust guests and templates.
 
 Run it with `make mutants`. cargo-mutants only lists the mutants. Each is built as a component in a
-copy of the sources, and tested with the guest's own case file and no server, as `keyhost add` does.
+copy of the sources, and tested with the guest's own case file, as `keyhost add` does. Only a
+template with its own `mock.py` gets a server.
 """
 
 import argparse
@@ -12,7 +13,9 @@ import shutil
 import subprocess
 import sys
 import tomllib
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -20,7 +23,7 @@ ROOT = Path(__file__).resolve().parent.parent
 SOURCES = ROOT / "guest-providers"
 EXPLANATIONS = ROOT / "compliance/mutants.toml"
 WORK = ROOT / "target/mutants"
-TEMPLATES = ["key-provider", "kms-v2", "credentials-helper", "ephemeral-resource"]
+TEMPLATES = ["key-provider", "key-service", "kms-v2", "credentials-helper", "ephemeral-resource"]
 # Only the bundled azure_vault and gcp_kms may use their clouds' credentials.
 # The behaviour of http_kms is in its blocks, which the examples of key services test.
 EXCLUDED = {"sdk", "faulty", "azure_vault", "gcp_kms", "http_kms"}
@@ -94,6 +97,24 @@ def build(keyhost: Path, directory: Path, component: Path) -> str | None:
     return None
 
 
+@contextmanager
+def suite_options(directory: Path) -> Iterator[list[str]]:
+    """Yields the guest's grants, and runs its mock meanwhile if it has one."""
+    mock = directory / "mock.py"
+    if not mock.exists():
+        yield ["--grant=secrets", "--grant=network"] if directory.name.startswith("openbao-") else []
+        return
+
+    with subprocess.Popen([sys.executable, mock], stdout=subprocess.PIPE, text=True) as server:
+        try:
+            url = server.stdout.readline().strip() if server.stdout else ""
+            if not url:
+                sys.exit(f"error: {mock} did not print its URL")
+            yield ["--grant=secrets", "--grant=choose_keys", f"--mock={url}"]
+        finally:
+            server.terminate()
+
+
 def test(keyhost: Path, component: Path, cases: Path, options: list[str]) -> list[str]:
     """Returns the checks that failed."""
     command = [str(keyhost), "compliance", str(component), "--format", "json"]
@@ -108,7 +129,7 @@ def test(keyhost: Path, component: Path, cases: Path, options: list[str]) -> lis
     component.with_suffix(".json").write_text(process.stdout)
     report = json.loads(process.stdout)["components"][0]
     checks = report.get("checks", [])
-    failed = [check["id"] for check in checks if check["outcome"] in ("failed", "warning")]
+    failed = [check["id"] for check in checks if check["outcome"] == "failed"]
     # A component also fails if the host does not load it, or if a whole suite has to be skipped.
     return [] if report["passed"] else failed or ["not tested"]
 
@@ -203,8 +224,8 @@ def main() -> None:
     shutil.rmtree(WORK / "cache", ignore_errors=True)
     measurements = {}
     for name in arguments.guests or guests:
-        options = ["--grant=secrets", "--grant=network"] if name.startswith("openbao-") else []
-        measurements[name] = measure(keyhost, guests[name], arguments.jobs, options)
+        with suite_options(guests[name]) as options:
+            measurements[name] = measure(keyhost, guests[name], arguments.jobs, options)
     print_report(measurements)
     if problems := compare_explanations(measurements, list(guests)):
         causes = "".join(f"  {problem}\n" for problem in problems)
