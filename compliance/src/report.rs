@@ -33,6 +33,8 @@ pub struct Report {
     pub cases: Option<String>,
     /// The results of the checks, or why the component could not be loaded.
     pub result: Result<Vec<Judgement>, String>,
+    /// The shell text with which each command that reruns a check starts, up to the component.
+    pub rerun_start: String,
     /// Flags to add to each command that reruns a check.
     pub rerun_flags: Vec<String>,
     /// What the checks observed or left out. Notes never fail a component.
@@ -77,6 +79,7 @@ impl Report {
             component,
             cases: None,
             result: Ok(Vec::new()),
+            rerun_start: "keyhost compliance".to_owned(),
             rerun_flags: Vec::new(),
             notes: Vec::new(),
             selects_key: Vec::new(),
@@ -218,7 +221,7 @@ impl Report {
             None => quote_path(&self.component),
         };
 
-        let mut command = format!("keyhost compliance {operand}");
+        let mut command = format!("{} {operand}", self.rerun_start);
         if let Some(cases) = &self.cases {
             command += &format!(" --cases {}", quote_path(cases));
         }

@@ -23,4 +23,6 @@ until read -r url <"$output"; do
     sleep 0.1
 done
 
-"$@" --mock "$url"
+# The URL is of no use once the server stops, so keyhost's `rerun:` lines start with this instead.
+quoted=$(printf '%s\n' "$MOCK_SERVER" | sed "s/'/'\\\\''/g")
+_KEYHOST_MOCK_WRAPPER="env MOCK_SERVER='$quoted' sh keyhost-sdk/with-mock.sh" "$@" --mock "$url"

@@ -1,6 +1,7 @@
 //! `keyhost compliance`.
 
 mod operands;
+mod rerun;
 
 use std::path::Path;
 use std::slice;
@@ -90,7 +91,7 @@ pub(super) fn test(global: &Global, command: &Compliance) -> anyhow::Result<Vec<
 
     let mut reports = reports.concat();
     for report in &mut reports {
-        report.rerun_flags = rerun_flags(command);
+        rerun::complete(report, global, command);
     }
     Ok(reports)
 }
@@ -161,41 +162,6 @@ fn grants(command: &Compliance) -> Vec<Grant> {
         grants.push(Grant::Network);
     }
     grants
-}
-
-/// The flags that repeat this run's grants, mock, earlier release, seed, memory and fuel.
-fn rerun_flags(command: &Compliance) -> Vec<String> {
-    let grants: Vec<_> = command.grant.iter().map(String::as_str).collect();
-    flags_with(command, &grants)
-}
-
-/// Like [`rerun_flags`], with other grants.
-fn flags_with(command: &Compliance, grants: &[&str]) -> Vec<String> {
-    let mut flags = Vec::new();
-    let mut add =
-        |name: &str, value: &dyn ToString| flags.extend([name.to_owned(), value.to_string()]);
-
-    for grant in grants {
-        add("--grant", grant);
-    }
-    if let Some(mock) = &command.mock {
-        add("--mock", mock);
-    }
-    if let Some(previous) = &command.against {
-        add("--against", &files::shown(previous));
-    }
-
-    let defaults = Options::default();
-    if command.seed != defaults.seed {
-        add("--seed", &command.seed);
-    }
-    if command.memory != defaults.memory {
-        add("--memory", &command.memory);
-    }
-    if command.fuel != defaults.fuel {
-        add("--fuel", &command.fuel);
-    }
-    flags
 }
 
 /// Writes the report in the chosen format.
@@ -272,9 +238,10 @@ fn predicate(command: &Compliance, report: &Report) -> Value {
     .filter_map(|(name, digest)| Some((name.to_owned(), digest.clone()?)))
     .collect();
 
+    let mock = command.mock.as_ref();
     let flags = match report.block_grants() {
-        Some(grants) => flags_with(command, grants),
-        None => rerun_flags(command),
+        Some(grants) => rerun::flags(command, grants, mock),
+        None => rerun::flags(command, &command.grant, mock),
     };
     let mut settings = json!({ "suites": command.suite, "flags": flags });
     if let Some(responses) = report.responses {
