@@ -27,6 +27,7 @@ mod leak;
 mod mutate;
 mod recorded;
 mod recording;
+mod second_value;
 mod service;
 mod simulation;
 mod skip;

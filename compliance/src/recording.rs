@@ -4,6 +4,9 @@
 //! few inputs: the block, the metadata, the host's random bytes, the clock and the service's
 //! responses. A [`Recording`] holds all of them, so a replay gives the same result without a server.
 //! A check changes one input, and sees whether the key or a request follows.
+//!
+//! Recorded responses fit only the recorded key. To learn what the service makes of another one, a
+//! check chooses just the random bytes, with [`Recording::repeat_with_service`].
 
 use std::sync::Arc;
 
@@ -52,14 +55,14 @@ pub(crate) struct Observed {
 }
 
 impl Recording {
-    /// Calls the provider with its real service and real random bytes. Skips the check if that gives
-    /// no key, which other checks report.
+    /// Records [`Observed::with_service`]. Skips the check if that gives no key, which other checks
+    /// report.
     pub(crate) fn new(
         context: &Context<'_>,
         settings: &Settings,
         metadata: Option<&str>,
     ) -> Result<(Self, Observed), Skip> {
-        let observed = observe(context, settings, metadata, None);
+        let observed = Observed::with_service(context, settings, metadata);
         if let Err(failure) = &observed.key {
             return Err(Skip::Blocked(format!(
                 "the provider returned no key: {}",
@@ -103,12 +106,15 @@ impl Recording {
     }
 
     pub(crate) fn replay(&self, context: &Context<'_>) -> Observed {
-        observe(
-            context,
-            &self.settings,
-            self.metadata.as_deref(),
-            Some(self.clone()),
-        )
+        let inputs = Inputs::Recorded(self.clone());
+        observe(context, &self.settings, self.metadata.as_deref(), inputs)
+    }
+
+    /// Repeats the call with the recording's random bytes, but with the real service and clock. Those
+    /// bytes must be new, because a service may refuse a nonce that it has seen.
+    pub(crate) fn repeat_with_service(&self, context: &Context<'_>) -> Observed {
+        let inputs = Inputs::RecordedRandom(self.clone());
+        observe(context, &self.settings, self.metadata.as_deref(), inputs)
     }
 
     /// The replay that changed ones are compared with. Skips the check if it gives no key.
@@ -125,8 +131,24 @@ impl Recording {
 }
 
 impl Observed {
+    /// Calls the provider with its real service and real random bytes.
+    pub(crate) fn with_service(
+        context: &Context<'_>,
+        settings: &Settings,
+        metadata: Option<&str>,
+    ) -> Self {
+        observe(context, settings, metadata, Inputs::Real)
+    }
+
     pub(crate) fn metadata(&self) -> Option<&str> {
         self.key.as_ref().ok()?.metadata.as_deref()
+    }
+
+    /// Whether the host derives the key with a KDF.
+    pub(crate) fn is_derived(&self) -> bool {
+        self.key
+            .as_ref()
+            .is_ok_and(|key| !key.outline().derivations.is_empty())
     }
 
     /// Whether both calls gave a key, and those are derived differently. Neither is computed.
@@ -151,10 +173,10 @@ fn observe(
     context: &Context<'_>,
     settings: &Settings,
     metadata: Option<&str>,
-    replayed: Option<Recording>,
+    inputs: Inputs,
 ) -> Observed {
     let player = Arc::new(Player {
-        replayed,
+        inputs,
         events: Mutex::default(),
     });
     let subject = context.subject;
@@ -171,10 +193,27 @@ fn observe(
     }
 }
 
-/// Watches one call. In a replay, it also supplies the inputs.
+/// Where a call's random bytes, time and responses come from.
+enum Inputs {
+    Real,
+    /// Only the random bytes come from the recording.
+    RecordedRandom(Recording),
+    Recorded(Recording),
+}
+
+/// Watches one call, and supplies its recorded inputs.
 struct Player {
-    replayed: Option<Recording>,
+    inputs: Inputs,
     events: Mutex<Events>,
+}
+
+impl Player {
+    fn replayed(&self) -> Option<&Recording> {
+        match &self.inputs {
+            Inputs::Recorded(recording) => Some(recording),
+            Inputs::Real | Inputs::RecordedRandom(_) => None,
+        }
+    }
 }
 
 #[derive(Default)]
@@ -205,7 +244,7 @@ impl Observer for Player {
     }
 
     fn stretched_key(&self, length: usize) -> Option<Vec<u8>> {
-        let recording = self.replayed.as_ref()?;
+        let recording = self.replayed()?;
         let constant = || (1..=u8::MAX).cycle().take(length).collect();
         recording.hides_stretched_keys.then(constant)
     }
@@ -216,7 +255,7 @@ impl Observer for Player {
             return;
         }
 
-        if let Some(recording) = &self.replayed {
+        if let Inputs::RecordedRandom(recording) | Inputs::Recorded(recording) = &self.inputs {
             let seed = recording.seed ^ ((events.drawn as u64) << 32);
             let mut generator = Mutator::random_source(seed);
             for (position, byte) in (events.drawn..).zip(bytes.iter_mut()) {
@@ -230,14 +269,13 @@ impl Observer for Player {
     }
 
     fn simulated_time(&self) -> Option<u64> {
-        Some(self.replayed.as_ref()?.time)
+        Some(self.replayed()?.time)
     }
 
     fn simulate(&self, _: &http::Request<Vec<u8>>) -> Response<Vec<u8>> {
         let mut events = self.events.lock();
         let response = self
-            .replayed
-            .as_ref()
+            .replayed()
             .and_then(|recording| recording.responses.get(events.answered));
         events.answered += 1;
         response.cloned().unwrap_or_else(simulation::not_found)

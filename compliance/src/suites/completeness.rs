@@ -2,6 +2,7 @@
 //! pass because a case is missing. In an operator's file, a missing case only skips its check.
 
 mod older_version;
+mod second_value;
 
 use keyhost_policy::descriptor::AttributeType;
 use keyhost_policy::kind::PluginKind;
@@ -82,6 +83,13 @@ pub(super) const CHECKS: &[Check] = &[
         "completeness/older-version",
         "The case file has a known key from before a rotation of the service's key, to show that old data still decrypts.",
         older_version::check,
+    )
+    .only(PluginKind::KeyProvider)
+    .requires(Requirement::Network),
+    Check::new(
+        "completeness/second-value",
+        "Each attribute that selects the key has a second value in a case, and the mock has a key for it, to show that the block chooses between the keys.",
+        second_value::check,
     )
     .only(PluginKind::KeyProvider)
     .requires(Requirement::Network),

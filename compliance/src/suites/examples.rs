@@ -144,6 +144,9 @@ fn needs_example(context: &Context<'_>, main: &Settings, name: &str) -> bool {
 /// Notes the attributes of a network key provider that no `[[metadata]]` case varies. Without
 /// examples, only such a case shows that the service understands an attribute.
 fn note_unvaried(context: &Context<'_>, main: &Settings, mut names: Vec<&str>) {
+    // `completeness/second-value` reports these.
+    names.retain(|name| !context.declares(Declaration::SelectsKey, name));
+
     let cases = context
         .cases()
         .into_iter()

@@ -5,6 +5,7 @@ mod random_key;
 mod repeated_key;
 mod service_failure;
 mod stretching;
+mod unusual_bytes;
 
 use serde_json::Value;
 
@@ -104,6 +105,10 @@ fn round_trip(context: &Context<'_>) -> CheckResult {
     }
     if !context.uses_network() {
         return completed([], "2 instances");
+    }
+
+    if let Some(found) = unusual_bytes::check(context, &main) {
+        return completed([found], "");
     }
 
     // `generated/round-trip` tests the other blocks, but gets no key without the service. An attribute

@@ -1,4 +1,4 @@
-//! Expands 4 random bytes into its data key, and unwraps that again.
+//! Requests enough random bytes, seeds its data key with only 4 of them, and unwraps that again.
 
 use keyhost_faulty_guests::fast_hash;
 use keyhost_guest::handles::random_bytes;
@@ -7,6 +7,6 @@ keyhost_faulty_guests::wrapping_client! {
     const VERIFIES: bool = true;
 
     fn new_key() -> Vec<u8> {
-        fast_hash(&random_bytes(4))
+        fast_hash(&random_bytes(32)[..4])
     }
 }

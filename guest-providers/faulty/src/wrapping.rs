@@ -4,17 +4,26 @@
 use std::marker::PhantomData;
 
 use keyhost_guest::handles::random_bytes;
-use keyhost_guest::http::Request;
+use keyhost_guest::http::{Request, nonce};
 use keyhost_guest::secrets::{conceal_key, reveal};
 use keyhost_guest::{Attribute, Descriptor, Error, Key, KeyProvider, Keys, Plugin};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 /// The hooks with which a guest deviates. The defaults are correct.
 pub trait Deviation: 'static {
     /// Whether a new key is unwrapped again, to verify it.
     const VERIFIES: bool = false;
+
+    /// Whether each request has a nonce, which the service accepts only once and must repeat.
+    const SENDS_NONCE: bool = false;
+
+    /// How often a request is repeated after status 429.
+    const RETRIES: u32 = 0;
+
+    /// A required attribute that is sent with the new key, and stored for the unwrap request.
+    const STORED_ATTRIBUTE: Option<&str> = None;
 
     /// Makes a data key.
     fn new_key() -> Vec<u8> {
@@ -23,6 +32,14 @@ pub trait Deviation: 'static {
 
     /// Edits the body of the wrap request.
     fn wrap(_body: &mut Value) {}
+
+    /// Edits a new key's metadata.
+    fn store(_: &mut Metadata) {}
+
+    /// What replaces the body of a response with this error status, if anything.
+    fn recover(_verb: &str, _status: u16) -> Option<Value> {
+        None
+    }
 
     /// Edits the body of the unwrap request.
     fn unwrap(_body: &mut Value, _stored: &Metadata) {}
@@ -42,6 +59,8 @@ pub struct Block {
     address: String,
     key_name: String,
     context: String,
+    #[serde(flatten)]
+    others: Map<String, Value>,
 }
 
 /// A wrapped key.
@@ -53,6 +72,9 @@ pub struct Metadata {
     pub version: u32,
     /// The wrapped key, in base64.
     pub ciphertext: String,
+    /// The value of [`Deviation::STORED_ATTRIBUTE`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub setting: Option<Value>,
 }
 
 #[derive(Deserialize)]
@@ -69,13 +91,18 @@ impl<D: Deviation> Plugin for Client<D> {
     type Attributes = Block;
 
     fn describe() -> Descriptor {
+        let mut attributes = vec![
+            Attribute::string("address", "The service's URL.").required(),
+            Attribute::string("key_name", "The master key.").required(),
+            Attribute::string("context", "Binds the key to a label.").with_default("none"),
+            Attribute::passphrase("token", "The API token.").required(),
+        ];
+        if let Some(name) = D::STORED_ATTRIBUTE {
+            attributes.push(Attribute::string(name, "Either `first` or `second`.").required());
+        }
+
         Descriptor {
-            attributes: vec![
-                Attribute::string("address", "The service's URL.").required(),
-                Attribute::string("key_name", "The master key.").required(),
-                Attribute::string("context", "Binds the key to a label.").with_default("none"),
-                Attribute::passphrase("token", "The API token.").required(),
-            ],
+            attributes,
             ..crate::descriptor()
         }
     }
@@ -94,15 +121,18 @@ impl<D: Deviation> KeyProvider for Client<D> {
         stored: Option<Metadata>,
     ) -> Result<(Key, Metadata), Error> {
         let token = reveal(&keys.take("token")?);
-        let Login { session } = post(&block, "login", &token, &json!({}))?;
+        let Login { session } = post::<D, _>(&block, "login", &token, &json!({}))?;
         let body = json!({ "key_name": block.key_name, "context": block.context });
 
         let unwrap = |stored: &Metadata| {
             let mut body = body.clone();
             body["version"] = stored.version.into();
             body["ciphertext"] = stored.ciphertext.clone().into();
+            if let Some(name) = D::STORED_ATTRIBUTE {
+                body[name] = stored.setting.clone().into();
+            }
             D::unwrap(&mut body, stored);
-            post(&block, "unwrap", session.as_bytes(), &body)
+            post::<D, _>(&block, "unwrap", session.as_bytes(), &body)
                 .map(|Unwrapped { plaintext }| plaintext.to_vec())
         };
 
@@ -112,9 +142,15 @@ impl<D: Deviation> KeyProvider for Client<D> {
                 let key = D::new_key();
                 let mut body = body.clone();
                 body["plaintext"] = key.clone().into();
+                for (name, value) in &block.others {
+                    body[name] = value.clone();
+                }
                 D::wrap(&mut body);
 
-                let metadata = post(&block, "wrap", session.as_bytes(), &body)?;
+                let mut metadata: Metadata =
+                    post::<D, _>(&block, "wrap", session.as_bytes(), &body)?;
+                metadata.setting = D::STORED_ATTRIBUTE.map(|name| body[name].clone());
+                D::store(&mut metadata);
                 if D::VERIFIES && unwrap(&metadata)? != key {
                     return Err(Error::failure("the service wrapped another key"));
                 }
@@ -125,20 +161,38 @@ impl<D: Deviation> KeyProvider for Client<D> {
     }
 }
 
-fn post<T: DeserializeOwned>(
+fn post<D: Deviation, T: DeserializeOwned>(
     block: &Block,
     verb: &str,
     credential: &[u8],
     body: &Value,
 ) -> Result<T, Error> {
-    let response = Request::post(&format!("{}/{verb}", block.address))?
-        .header("x-token", credential)
-        .json(body)?
-        .send()?;
+    let mut body = body.clone();
+    if D::SENDS_NONCE {
+        body["nonce"] = nonce(16).into();
+    }
+
+    let send = || {
+        Request::post(&format!("{}/{verb}", block.address))?
+            .header("x-token", credential)
+            .json(&body)?
+            .send()
+    };
+    let mut response = send()?;
+    for _ in 0..D::RETRIES {
+        if response.status == 429 {
+            response = send()?;
+        }
+    }
 
     match response.status {
+        200 if response.json::<Value>()?["nonce"] != body["nonce"] => {
+            Err(Error::failure("the response is for another request"))
+        }
         200 => Ok(response.json()?),
-        status => Err(Error::failure(format!("the service returned {status}"))),
+        status => D::recover(verb, status)
+            .and_then(|body| serde_json::from_value(body).ok())
+            .ok_or_else(|| Error::failure(format!("the service returned {status}"))),
     }
 }
 

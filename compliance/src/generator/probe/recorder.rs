@@ -48,7 +48,8 @@ impl Salt {
         self.0 as u64 + 1
     }
 
-    fn apply(self, bytes: &mut [u8]) {
+    /// Puts the unusual bytes, if any, into the result of one call for random bytes.
+    pub(crate) fn apply(self, bytes: &mut [u8]) {
         let Some((place, unusual)) = UNUSUAL.get(self.0) else {
             return;
         };

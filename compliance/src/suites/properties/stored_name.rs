@@ -8,7 +8,8 @@
 //!
 //! A provider with this fault reads its data under any name, so nothing else shows that the attribute
 //! selects the key, and an operator's case file does not declare it. Every required attribute is
-//! therefore tested too, unless it is named as a version.
+//! therefore tested too, unless it is named as a parameter, such as a version or an algorithm.
+//! Reading with the stored value of a parameter is right, because the block's may have changed.
 
 use keyhost_policy::descriptor::Attribute;
 use serde_json::Value;
@@ -17,10 +18,11 @@ use super::Generated;
 use crate::case::Declaration;
 use crate::check::{CheckResult, Finding, completed_cases};
 use crate::context::with_decryption_keys;
-use crate::generator::{TrialBlock, unquoted};
-use crate::leak::contains_whole;
+use crate::generator::unquoted;
+use crate::leak::{contains_whole, contains_word};
 use crate::mutate::leaves;
 use crate::recording::{Observed, Recording};
+use crate::second_value::{SecondKey, is_other_name, new_key, second_keys};
 use crate::skip::Skip;
 
 /// How many other values of an attribute are tried.
@@ -29,41 +31,67 @@ const MAXIMUM_VALUES: usize = 4;
 /// Stands for a server other than the mock. A replay sends nothing.
 const OTHER_SERVER: &str = "https://other.invalid";
 
+/// The last words in the names of attributes that say how a key is used, and not which one. A `hash`
+/// is not among them, because it may be a key's fingerprint.
+const PARAMETERS: [&str; 15] = [
+    "alg",
+    "algorithm",
+    "bits",
+    "cipher",
+    "encoding",
+    "format",
+    "iterations",
+    "kdf",
+    "length",
+    "mechanism",
+    "mode",
+    "padding",
+    "scheme",
+    "size",
+    "version",
+];
+
 pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     let stored = StoredKey::write(generated)?;
 
     let mut findings = Vec::new();
     let mut count = 0;
     for attribute in &generated.probe.attributes {
-        let Some(value) = generated.main.block.value(attribute) else {
-            continue;
-        };
+        let value = generated.main.block.value(attribute);
         if !may_select_key(generated, attribute, value) {
             continue;
         }
 
         count += 1;
-        let others = other_values(generated, attribute, value);
-        let found = generated
-            .context
-            .until_timeout(&others)
-            .find_map(|other| stored.followed_field(attribute, value, other))
-            .or_else(|| stored.accepts_other_key(attribute, value));
-        findings.extend(found);
+        let followed = value.and_then(|value| {
+            generated
+                .context
+                .until_timeout(other_values(generated, attribute, value))
+                .find_map(|other| stored.followed_field(attribute, value, &other))
+        });
+        findings.extend(followed.or_else(|| accepts_other_key(generated, attribute)));
     }
 
     completed_cases(findings, count, "attributes")
 }
 
-fn may_select_key(generated: &Generated<'_>, attribute: &Attribute, value: &Value) -> bool {
+fn may_select_key(generated: &Generated<'_>, attribute: &Attribute, value: Option<&Value>) -> bool {
     let context = generated.context;
     if attribute.kind.is_hidden() {
         return false;
     }
 
     context.declares(Declaration::SelectsKey, &attribute.name)
-        || unquoted(value).contains(&context.service.url)
-        || attribute.required && !attribute.name.contains("version")
+        || value.is_some_and(|value| unquoted(value).contains(&context.service.url))
+        || attribute.required && !is_parameter(&attribute.name)
+}
+
+fn is_parameter(name: &str) -> bool {
+    // `version_id` is a version, and `cipher_key_id` is a key.
+    name.to_lowercase()
+        .rsplit(['_', '-'])
+        .find(|word| !["id", "name", "number", "type"].contains(word))
+        .is_some_and(|word| PARAMETERS.contains(&word))
 }
 
 /// Values that name something else, starting with those of the cases.
@@ -85,10 +113,40 @@ fn other_values(generated: &Generated<'_>, attribute: &Attribute, value: &Value)
     values
 }
 
-/// A provider or its service may ignore case, and spaces or slashes at the ends.
-fn is_other_name(value: &Value, other: &Value) -> bool {
-    let name = |value| unquoted(value).trim_matches([' ', '/']).to_lowercase();
-    name(other) != name(value) && !name(other).is_empty()
+/// For an attribute in `selects_key`: finds a case's other value whose key opens under the main block's
+/// value. That shows a stored name in any form, even within a ciphertext.
+fn accepts_other_key(generated: &Generated<'_>, attribute: &Attribute) -> Option<Finding> {
+    let context = generated.context;
+    let main = &generated.main.block;
+    let name = &attribute.name;
+    if !context.declares(Declaration::SelectsKey, name) {
+        return None;
+    }
+
+    let opens = |SecondKey { block, written }: &SecondKey| {
+        let reading = block.with(attribute, main.value(attribute));
+        reading
+            .settings(generated.probe.descriptor)
+            .is_ok_and(|settings| {
+                Recording::new(context, &settings, written.metadata())
+                    .is_ok_and(|(_, read)| !read.has_other_key(written))
+            })
+    };
+    let opened = second_keys(context, main, attribute)
+        .take(MAXIMUM_VALUES)
+        .find(opens)?;
+
+    Some(Finding::new(
+        format!(
+            "data that was written with {}, and is read with {}",
+            opened.block.assignment(attribute),
+            main.assignment(attribute)
+        ),
+        format!(
+            "an error or another key, because `{name}` is in `selects_key`; send the block's value to unwrap, and give the mock a key for each value"
+        ),
+        "the same key",
+    ))
 }
 
 /// A key that was written under the main block, and the call that reads it.
@@ -153,7 +211,8 @@ impl<'a> StoredKey<'a> {
         let other_name = unquoted(other);
 
         // The name may also be part of a resource's path, as in `keys/NAME/versions/2`. A ciphertext
-        // can look like that, so such a path counts only if it becomes the request's URL.
+        // can look like that, so such a path counts only if it becomes the request's URL, or if the
+        // block's name is then missing from the request.
         let is_whole = stored_text == name;
         let replacement = if is_whole {
             if stored.is_string() {
@@ -187,7 +246,8 @@ impl<'a> StoredKey<'a> {
         let changed = reading.replay(self.generated.context);
         changed.other_requests(&self.usual).any(|request| {
             let url = request.split(' ').next().unwrap_or_default();
-            contains_whole(if is_whole { request } else { url }, other_name.as_bytes())
+            let is_name = is_whole || !contains_word(request, &name);
+            contains_whole(if is_name { request } else { url }, other_name.as_bytes())
         })
     }
 
@@ -195,58 +255,40 @@ impl<'a> StoredKey<'a> {
     fn is_coincidence(&self, pointer: &str, attribute: &Attribute, other: &Value) -> bool {
         let block = self.generated.main.block.with(attribute, Some(other));
         let stored = self.metadata.pointer(pointer);
-        match self.new_key(&block) {
+        match new_key(self.generated.context, &block) {
             Some(written) => document(&written).pointer(pointer) == stored,
             None => stored.is_some_and(|stored| unquoted(stored).parse::<u64>().is_ok()),
         }
-    }
-
-    /// For an attribute in `selects_key`: finds a case's other value whose key the main block reads.
-    /// That shows a stored name in any form, even within a ciphertext.
-    fn accepts_other_key(&self, attribute: &Attribute, value: &Value) -> Option<Finding> {
-        let Generated {
-            context,
-            blocks,
-            main,
-            ..
-        } = self.generated;
-        let name = &attribute.name;
-        if !context.declares(Declaration::SelectsKey, name) {
-            return None;
-        }
-
-        let others = blocks
-            .bases()
-            .filter_map(|base| base.block.value(attribute));
-        let others: Vec<_> = others
-            .filter(|other| is_other_name(value, other))
-            .take(MAXIMUM_VALUES)
-            .collect();
-        let other = context.until_timeout(others).find(|other| {
-            self.new_key(&main.block.with(attribute, Some(other)))
-                .is_some_and(|written| {
-                    Recording::new(context, &self.reading.settings, written.metadata())
-                        .is_ok_and(|(_, read)| !read.has_other_key(&written))
-                })
-        })?;
-
-        Some(Finding::new(
-            format!("data that was written with {name} = {other}, and is read with {value}"),
-            format!(
-                "an error or another key, because `{name}` is in `selects_key`; send the block's value to unwrap, and give the mock a key for each value"
-            ),
-            "the same key",
-        ))
-    }
-
-    /// `None` if the mock has no key for the block.
-    fn new_key(&self, block: &TrialBlock) -> Option<Observed> {
-        let settings = block.settings(self.generated.probe.descriptor).ok()?;
-        let (_, written) = Recording::new(self.generated.context, &settings, None).ok()?;
-        Some(written)
     }
 }
 
 fn document(written: &Observed) -> Value {
     serde_json::from_str(written.metadata().unwrap_or_default()).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_parameter;
+
+    #[test]
+    fn the_last_word_of_a_name_says_whether_it_is_a_parameter() {
+        for name in [
+            "algorithm",
+            "hash_algorithm",
+            "key_version_id",
+            "cipher-name",
+        ] {
+            assert!(is_parameter(name), "{name}");
+        }
+        for name in [
+            "name",
+            "key_id",
+            "cipher_key",
+            "versioned_key",
+            "key_hash",
+            "model",
+        ] {
+            assert!(!is_parameter(name), "{name}");
+        }
+    }
 }

@@ -8,6 +8,10 @@
 //! A sample of new keys shows a buffer that is only partly filled, or a small seed. It cannot show a
 //! seed of 32 bits, so the check also counts the random bytes that change the key. Counting those
 //! that the component requests is not enough, because a language runtime requests some for itself.
+//!
+//! A provider may unwrap its new key again to verify it, and then rejects the recorded responses for
+//! any other key. Its keys are sampled with the service, and a byte counts if changing it causes that
+//! rejection. The service cannot be asked instead, because it may refuse a nonce that it has seen.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -38,19 +42,27 @@ pub(super) fn check(context: &Context<'_>) -> CheckResult {
     let (mut recording, live) = Recording::new(context, &settings, None)?;
     // This saves a slow derivation in each of the many replays.
     recording.hides_stretched_keys = true;
+    let can_replay = with_seed(&recording, 0).replay(context).key.is_ok();
+    // A provider that verifies its key would reject the constant too.
+    recording.hides_stretched_keys = can_replay;
 
-    let own = own_parts(context, &recording, &live);
-    if own.is_empty() {
+    let mut maker = KeyMaker {
+        context,
+        own: own_parts(context, &recording, &live),
+        recording,
+        can_replay,
+    };
+    if maker.own.is_empty() && !can_replay {
+        // The key went to the service in an unknown encoding, if the provider has made it at all.
+        maker.own = (0..parts(&live).len()).collect();
+        if maker.random_bytes_used(&live).unwrap_or(0) == 0 {
+            maker.own.clear();
+        }
+    }
+    if maker.own.is_empty() {
         return not_applicable("the component does not make the key itself");
     }
 
-    let maker = KeyMaker {
-        context,
-        // A provider may verify that its service has wrapped this very key.
-        can_replay: with_seed(&recording, 0).replay(context).key.is_ok(),
-        recording,
-        own,
-    };
     let keys: Option<Vec<_>> = (0..SAMPLES)
         .into_par_iter()
         .map(|number| maker.sample(number))
@@ -59,21 +71,14 @@ pub(super) fn check(context: &Context<'_>) -> CheckResult {
 
     // The input of a derivation may have any format, such as hexadecimal digits.
     let found = repeats(&keys)
-        .or_else(|| constant_bits(&keys).filter(|_| !is_derived(&live)))
+        .or_else(|| constant_bits(&keys).filter(|_| !live.is_derived()))
         .or_else(|| too_few_bytes(maker.random_bytes_used(&live)));
     completed(found, format!("{SAMPLES} keys"))
 }
 
-fn is_derived(observed: &Observed) -> bool {
-    observed
-        .key
-        .as_ref()
-        .is_ok_and(|key| !key.outline().derivations.is_empty())
-}
-
 /// The key, or the bytes that the component has supplied to derive it. Empty if there is no key.
 fn parts(observed: &Observed) -> Vec<Vec<u8>> {
-    if is_derived(observed) {
+    if observed.is_derived() {
         return observed.chosen.clone();
     }
 
@@ -181,19 +186,16 @@ impl KeyMaker<'_> {
         Some(own?.concat())
     }
 
-    /// How many random bytes change the key, up to the minimum. Without a replay, all are assumed to.
-    fn random_bytes_used(&self, live: &Observed) -> usize {
-        if !self.can_replay {
-            return self.recording.random.len();
-        }
-
-        let usual = self.replayed(&self.recording);
+    /// How many random bytes change the key, up to the minimum. `None` if the provider rejects even
+    /// the unchanged recording, as one does that verifies a key from the clock.
+    fn random_bytes_used(&self, live: &Observed) -> Option<usize> {
+        let usual = self.replayed(&self.recording)?;
         let changes_key = |range: Range<usize>| {
             let mut recording = self.recording.clone();
             for byte in &mut recording.random[range] {
                 *byte = !*byte;
             }
-            self.replayed(&recording) != usual
+            self.replayed(&recording).as_ref() != Some(&usual)
         };
 
         let mut end = 0;
@@ -204,14 +206,33 @@ impl KeyMaker<'_> {
         let positions = self
             .context
             .until_timeout(draws)
+            .filter(|draw| !is_echoed_nonce(&self.recording.random[draw.clone()], live))
             .filter(|draw| changes_key(draw.clone()))
             .flatten();
-        self.context
+        let used = self
+            .context
             .until_timeout(positions)
             .filter(|position| changes_key(*position..position + 1))
             .take(MINIMUM_RANDOM_BYTES)
-            .count()
+            .count();
+        Some(used)
     }
+}
+
+/// Whether a response repeats random bytes that are not in the key. A provider may reject the response
+/// once they change, which says nothing about its key.
+fn is_echoed_nonce(draw: &[u8], live: &Observed) -> bool {
+    let is_echoed = live
+        .responses
+        .iter()
+        .any(|response| contains_whole(&String::from_utf8_lossy(response.body()), draw));
+    let is_in_key = || {
+        parts(live)
+            .concat()
+            .windows(draw.len())
+            .any(|window| window == draw)
+    };
+    draw.len() >= MINIMUM_LENGTH && is_echoed && !is_in_key()
 }
 
 fn repeats(keys: &[Vec<u8>]) -> Option<Finding> {
@@ -238,7 +259,13 @@ fn constant_bits(keys: &[Vec<u8>]) -> Option<Finding> {
     (constant > 0).then(|| finding(EXPECTED, actual))
 }
 
-fn too_few_bytes(used: usize) -> Option<Finding> {
+fn too_few_bytes(used: Option<usize>) -> Option<Finding> {
+    let Some(used) = used else {
+        let actual =
+            "an error for the same random bytes and responses, as if the key followed the clock";
+        return Some(finding(EXPECTED, actual));
+    };
+
     let actual = format!(
         "a key that depends on {used} of the host's random bytes, but the minimum is {MINIMUM_RANDOM_BYTES}"
     );

@@ -1,5 +1,8 @@
-//! Fails one request of a network key provider at a time. A key from an error page is known to
+//! Fails each request of a network key provider in turn. A key from an error page is known to
 //! everyone who gets that page, and is lost once the service recovers.
+//!
+//! At first only that request fails, so that a fallback works. If the provider then sends more, those
+//! fail too in a second call, so that its retries run out.
 //!
 //! The calls are those for a new key, for its metadata, and for each case with a known key. Each
 //! must return an error, or the key that its metadata gives while the service works.
@@ -13,13 +16,29 @@ use crate::service::Variation;
 use crate::skip::Skip;
 use crate::subject::{FailureKind, Provided, Settings};
 
-const FAILURES: [Outage; 5] = [
+/// A provider may have a branch for any status, such as one that takes 404 for "no key yet". These
+/// are the errors that key services and their proxies commonly return.
+const FAILURES: [Outage; 17] = [
     Outage::Status(403),
     Outage::Status(503),
+    Outage::Status(400),
+    Outage::Status(401),
+    Outage::Status(404),
+    Outage::Status(408),
+    Outage::Status(409),
+    Outage::Status(410),
+    Outage::Status(412),
+    Outage::Status(422),
+    Outage::Status(429),
+    Outage::Status(500),
+    Outage::Status(502),
+    Outage::Status(504),
     Outage::Page(302),
     Outage::Page(401),
     Outage::Unreachable,
 ];
+
+const EXPECTED: &str = "an error, or the key that the metadata gives while the service works";
 
 pub(super) fn check(context: &Context<'_>) -> CheckResult {
     let (settings, first) = context.request_new_key()?;
@@ -87,24 +106,36 @@ impl Trials<'_> {
         for failing in context.until_timeout(Interruption::all(&FAILURES, traffic.requests)) {
             self.count += 1;
             let outage = interruption::describe(failing.outage);
-            let case = format!("{name}, if {outage} for request {}", failing.after + 1);
+            let number = failing.after + 1;
+            let trials = [
+                (
+                    failing.losing_one_response(),
+                    format!("{outage} for request {number}"),
+                ),
+                (failing.losing_responses(), failing.to_string()),
+            ];
 
-            let (result, _) = context
-                .service
-                .watch(failing.losing_one_response(), provide);
-            match result {
-                Ok(provided) if !is_right(&provided) => {
-                    let expected =
-                        "an error, or the key that the metadata gives while the service works";
-                    self.findings
-                        .push(Finding::new(case, expected, "another key"));
-                    return;
+            for (variation, condition) in trials {
+                let (result, traffic) = context.service.watch(variation, provide);
+                match result {
+                    Ok(provided) if !is_right(&provided) => {
+                        let case = format!("{name}, if {condition}");
+                        self.findings
+                            .push(Finding::new(case, EXPECTED, "another key"));
+                        return;
+                    }
+                    // A crash loses no data, so it does not fail the component.
+                    Err(failure)
+                        if matches!(failure.kind, FailureKind::Trap | FailureKind::Limit) =>
+                    {
+                        context.note(&format!("if {outage}, {}", failure.message));
+                    }
+                    _ => {}
                 }
-                // A crash loses no data, so it does not fail the component.
-                Err(failure) if matches!(failure.kind, FailureKind::Trap | FailureKind::Limit) => {
-                    context.note(&format!("if {outage}, {}", failure.message));
+
+                if traffic.requests <= number {
+                    break;
                 }
-                _ => {}
             }
         }
     }

@@ -1,6 +1,7 @@
 """A key service with a login, whose master keys "state" and "plans" are at version 2.
 
 Usage: wrapping_service.py PORT. A ciphertext is bound to its master key, version and context.
+If a request has a nonce, it must be new, and the response repeats it.
 """
 
 import base64
@@ -14,6 +15,7 @@ from typing import Any
 
 SESSION = "ses-Xk29fLq7Vd40BnRw"
 NEWEST = 2
+nonces = set()
 
 
 def pad(request: dict[str, Any], version: int, nonce: bytes) -> bytes:
@@ -45,13 +47,22 @@ def unwrap(request: dict[str, Any]) -> dict[str, Any]:
     return {"plaintext": list(xor(masked, secret))}
 
 
+def echo_nonce(request: dict[str, Any]) -> dict[str, Any]:
+    if "nonce" not in request:
+        return {}
+    if bytes(request["nonce"]) in nonces:
+        raise ValueError
+    nonces.add(bytes(request["nonce"]))
+    return {"nonce": request["nonce"]}
+
+
 class Handler(BaseHTTPRequestHandler):
     wbufsize = -1
 
     def do_POST(self) -> None:
         request = json.loads(self.rfile.read(int(self.headers["content-length"])))
         try:
-            self.reply(200, self.perform(request))
+            self.reply(200, self.perform(request) | echo_nonce(request))
         except ValueError:
             self.reply(400, {})
 

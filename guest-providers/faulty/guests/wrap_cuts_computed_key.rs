@@ -1,0 +1,19 @@
+//! Like `wrap_cuts_at_zero`, with a data key that is a hash of the random bytes.
+
+use keyhost_faulty_guests::fast_hash;
+use keyhost_guest::handles::random_bytes;
+use serde_json::Value;
+
+keyhost_faulty_guests::wrapping_client! {
+    fn new_key() -> Vec<u8> {
+        fast_hash(&random_bytes(32))
+    }
+
+    fn wrap(body: &mut Value) {
+        let bytes = body["plaintext"].as_array_mut().expect("a list");
+        let length = bytes.len();
+        let end = bytes.iter().position(|byte| *byte == 0);
+        bytes.truncate(end.unwrap_or(length));
+        bytes.resize(length, 0.into());
+    }
+}
