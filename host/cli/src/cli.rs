@@ -456,6 +456,10 @@ pub(crate) struct Status {
     #[arg(long, value_name = "WHO", requires = "check", conflicts_with_all = ["key_file", "migrate_from"])]
     #[arg(add = ArgValueCompleter::new(candidates::present_and_former_members))]
     pub(crate) without: Vec<String>,
+    /// Confirm that they have lost access to shared passphrases and KMS keys, and that the states
+    /// of lines with `*` are rekeyed or deleted
+    #[arg(long, requires = "without")]
+    pub(crate) revoked: bool,
     /// Output format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     pub(crate) format: Format,

@@ -5,8 +5,8 @@
 //! backend settings such as an S3 bucket and key, and a location has one state per workspace.
 //!
 //! The scan cannot always know every location. A [`Gap`] is evidence that it may have missed a
-//! state, such as a backend file that no configuration declares. The command's [`ScanPurpose`]
-//! decides whether a gap is an error or a warning.
+//! state, such as a backend file that no configuration declares. It fails every command
+//! but a plain `status`, which checks nothing.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -29,7 +29,7 @@ use crate::progress::Progress;
 use crate::signals::{self, defer_interrupts};
 use crate::{files, stderr};
 
-/// What a command does with the states, which decides how strict it is about gaps.
+/// What a command does with the states.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ScanPurpose {
     /// `status`.
@@ -247,20 +247,13 @@ pub(crate) struct Gaps {
 }
 
 impl Gaps {
-    /// Gaps have three degrees. A *mistake* is a gap that no correct setup has, such as an empty
-    /// location that was declared with a wildcard. Any other empty location may just not be
-    /// deployed yet, and fails no command. The remaining gaps lie in between.
+    /// An error does not stop the command, which fails after it has visited the states.
     fn report(&mut self, gap: Gap) {
-        let is_error = match self.purpose {
-            // These commands print "no state" for the location, so a warning would repeat that.
-            ScanPurpose::Show | ScanPurpose::Rewrite if gap.may_be_undeployed() => return,
-            ScanPurpose::Show => false,
-            // Even an error does not stop the command. It fails after it has visited the states.
-            ScanPurpose::Check | ScanPurpose::Rewrite => gap.is_mistake(),
-            // The person might be able to read a state that the scan missed.
-            ScanPurpose::Prove => !gap.may_be_undeployed(),
-        };
-        if !is_error {
+        // The command prints "no state" for such a location.
+        if gap.may_be_undeployed() {
+            return;
+        }
+        if self.purpose == ScanPurpose::Show {
             stderr::warning(&gap.explain());
             return;
         }

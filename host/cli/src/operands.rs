@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use keyhost_secrets::message::shell_word;
+use keyhost_secrets::message::path_word;
 use keyhost_secrets::shown_text::path as shown;
 
 /// Whether a path is `-`, which means standard input or output.
@@ -19,5 +19,5 @@ pub(crate) fn parent(path: &Path) -> &Path {
 
 /// Quotes a path for a shell, if necessary.
 pub(crate) fn in_shell(path: &Path) -> String {
-    shell_word(&shown(path))
+    path_word(&shown(path))
 }

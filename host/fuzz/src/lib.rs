@@ -44,6 +44,14 @@ pub fn team_file(data: &[u8]) {
     assert!(!report.contains(['\u{1b}', '\u{202e}']));
 }
 
+/// A team key's list of states.
+pub fn state_list(data: &[u8]) {
+    assert_ne!(
+        keyhost::tofu::fuzzing::state_list_survives(data),
+        Some(false)
+    );
+}
+
 /// Checks that indenting a state changes only whitespace.
 fn indent(data: &[u8]) {
     let mut indented = Vec::new();

@@ -7,6 +7,7 @@
 //!
 //! The queries here see files as Git stores them. Only [`key_file`] runs filters.
 
+pub(crate) mod branches;
 pub(crate) mod default_branch;
 pub(crate) mod key_file;
 
@@ -31,6 +32,9 @@ const PATHSPEC_VARIABLES: [&str; 4] = [
     "GIT_NOGLOB_PATHSPECS",
 ];
 
+/// The endings of the files, apart from modules, that are states or can say where those are.
+const STATE_INPUTS: [&str; 5] = [".hcl", ".tfbackend", ".tfstate", ".tfvars", ".tfvars.json"];
+
 /// Reads `path`, which is relative to `directory`, from the index. `None` if Git fails, if the file
 /// has a conflict, or if a filter may make Git store other bytes than the file's.
 pub(crate) fn read_unfiltered_from_index(directory: &Path, path: &Path) -> Option<Vec<u8>> {
@@ -41,11 +45,6 @@ pub(crate) fn read_unfiltered_from_index(directory: &Path, path: &Path) -> Optio
     }
     // Stage 0 of the index has the files without a conflict.
     blob(directory, ":0", path).ok()
-}
-
-/// Reads a file from the current commit, as Git stores it.
-pub(crate) fn read_unfiltered_from_head(file: &Path) -> Option<Vec<u8>> {
-    blob(&directory_of(file), "HEAD", file.file_name()?.as_ref()).ok()
 }
 
 fn blob(directory: &Path, revision: &str, path: &Path) -> Result<Vec<u8>, Message> {
@@ -124,13 +123,15 @@ pub(crate) fn ignored(top: &Path, options: &[&str], paths: &[PathBuf]) -> Vec<Pa
 #[derive(Clone, Copy)]
 pub(crate) struct Unavailable;
 
-/// Finds a module or Terragrunt file that a sparse checkout of `directory` omits.
+/// Finds a file that a sparse checkout of `directory` omits, and that may be or locate a state.
 pub(crate) fn missing_module(directory: &Path) -> Result<Option<String>, Unavailable> {
     Ok(omitted(directory, &[])?
         .into_iter()
         .find(|path| {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
-            is_module_file(&name) || name.starts_with("terragrunt.")
+            is_module_file(&name)
+                || name.starts_with("terragrunt.")
+                || STATE_INPUTS.iter().any(|ending| name.ends_with(ending))
         })
         .map(|path| path.to_string_lossy().into_owned()))
 }

@@ -4,6 +4,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use keyhost_config::lookup::relative;
+use keyhost_secrets::message::path_word;
 use keyhost_secrets::shown_text;
 
 pub(crate) use keyhost_config::paths::{absolute, canonical, identity, target};
@@ -36,6 +37,11 @@ pub(crate) fn shown(path: &Path) -> String {
         here if here.as_os_str().is_empty() => ".".to_owned(),
         there => shown_text::path(&there),
     }
+}
+
+/// Like [`shown`], as an argument of a suggested command.
+pub(crate) fn argument(path: &Path) -> String {
+    path_word(&shown(path))
 }
 
 /// Like [`shown`], but returns "the working directory" instead of `.`, so that it can be the

@@ -214,6 +214,15 @@ pub fn shell_word(word: &str) -> String {
     }
 }
 
+/// Like [`shell_word`], for a path, which must not look like an option. `-` is standard input.
+pub fn path_word(path: &str) -> String {
+    if path.starts_with('-') && path != "-" {
+        shell_word(&format!("./{path}"))
+    } else {
+        shell_word(path)
+    }
+}
+
 /// The summary, an indented line per cause, then a line per piece of advice.
 impl Display for Message {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {

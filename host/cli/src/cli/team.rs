@@ -37,6 +37,9 @@ pub(crate) enum TeamCommand {
         /// Additional members, in the forms that `team add` accepts
         #[arg(value_name = "MEMBER")]
         members: Vec<PathBuf>,
+        /// A recovery key, or a file of them
+        #[arg(long, value_name = "KEY")]
+        recovery: Vec<PathBuf>,
     },
     /// Add members or recovery keys
     Add(TeamAdd),
@@ -48,6 +51,9 @@ pub(crate) enum TeamCommand {
         names: Vec<String>,
         #[command(flatten)]
         revoked: Revoked,
+        /// Confirm that the last recovery key may be removed
+        #[arg(long)]
+        allow_no_recovery: bool,
     },
     /// Start a new generation
     Rotate,
@@ -69,10 +75,10 @@ pub(crate) enum TeamCommand {
         #[arg(long, value_name = "FORMAT", default_value = "text")]
         format: Format,
     },
-    /// Unlock the key file, and check that it is authentic
+    /// Check that the key file is authentic, and a valid update of the committed one
     Verify {
-        /// Also check that the key file reverts no change recorded in this earlier version; - is
-        /// standard input
+        /// The earlier version, whose changes the key file must not revert; - is standard input
+        /// [default: that of the remote's default branch, or else of HEAD]
         #[arg(long, value_name = "FILE")]
         base: Option<PathBuf>,
     },
@@ -109,13 +115,16 @@ pub(crate) struct TeamAdd {
 
 #[derive(Args)]
 pub(crate) struct TeamRetire {
-    /// With --config, the directories that hold all modules that use the configuration [default:
-    /// the repository]
+    /// Other repositories that use the key file. With --config, the directories that hold all
+    /// modules that use the configuration [default: the repository]
     #[arg(value_name = "DIRECTORY")]
     pub(crate) directories: Vec<PathBuf>,
     /// Also delete the configuration's fallbacks that accept data from outside the team
     #[arg(long)]
     pub(crate) remove_fallbacks: bool,
+    /// Confirm that the states of lines with `*` in the list of states are rekeyed or deleted
+    #[arg(long)]
+    pub(crate) revoked: bool,
 }
 
 #[derive(Args)]

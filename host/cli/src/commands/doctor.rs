@@ -9,7 +9,7 @@
 //! and plugins are then listed without a test, and any check that needs a key asks the agent.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
+use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -63,6 +63,9 @@ const MAXIMUM_VERSION_SIZE: usize = 64 << 10;
 /// The buckets that loading a plugin reads: the store's own encryption key, and the records of the
 /// keys that plugins take from key providers.
 const KEY_BUCKETS: [&str; 2] = ["storage", "keys"];
+
+/// The entry with the store's encryption key, in the first of those buckets.
+const STORAGE_KEY: &str = "key";
 
 const PROVIDED_BY_AGENT: &str = "provided by the running keyhost exec";
 
@@ -157,6 +160,13 @@ pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
     }
     report.append(config_report(&for_states));
     check_clients(&mut report);
+    if let Err(error) = try_temporary_file() {
+        let message = message!(
+            "cannot write a temporary file, which `exec`, `status` and `rekey` need: {error}",
+            help = "set TMPDIR to a writable directory with free space"
+        );
+        report.add("temporary directory", Err(message.into()));
+    }
 
     let text: String = report.rows.into_iter().map(|row| row.text).collect();
     files::print(text)?;
@@ -165,6 +175,10 @@ pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
         Some(code) => Err(CommandEnded(code).into()),
         None => Ok(()),
     }
+}
+
+fn try_temporary_file() -> io::Result<()> {
+    tempfile::tempfile()?.write_all(SAMPLE.as_bytes())
 }
 
 /// Each configuration has its own report, because two of them may have blocks of the same name.
@@ -207,6 +221,14 @@ fn check_config(global: &Global, report: &mut Report) {
         report.note("methods", &message);
     }
 
+    // Under `exec`, this process has no private key.
+    if !has_agent && !has_key_problem {
+        for (address, error) in TeamKey::try_remote_keys(&providers) {
+            let subject = address.to_string();
+            report.rows.retain(|row| row.subject != subject);
+            report.add(&subject, Err(error.into()));
+        }
+    }
     check_team(&providers, report);
     for advice in providers.selection_advice() {
         report.note("key", &advice);
@@ -281,6 +303,9 @@ fn check_plugins(global: &Global, config: &Config, has_agent: bool, report: &mut
         Err(error) => return report.add("storage", Err(error)),
     };
 
+    let stored_key = || storage.get(KEY_BUCKETS[0], STORAGE_KEY).ok().flatten();
+    let original = stored_key();
+
     for plugin in [PluginKind::CredentialsHelper, PluginKind::EphemeralResource] {
         for address in config.addresses(plugin) {
             let subject = address.to_string();
@@ -297,6 +322,15 @@ fn check_plugins(global: &Global, config: &Config, has_agent: bool, report: &mut
             }
         }
     }
+
+    // Loading a plugin has moved the copy's key to the primary method.
+    if original.is_some() && stored_key() != original {
+        let message = message!(
+            "only a fallback decrypts the store, so removing that would lose its tokens",
+            help = "run `keyhost credentials list`, or any command that uses the store"
+        );
+        report.add("storage", Err(message.into()));
+    }
 }
 
 /// Checks that secret files stay out of Git.
@@ -312,7 +346,7 @@ fn check_secret_files(global: &Global, config: &Config, report: &mut Report) {
                 files::shown(file),
                 cause = "Git is not installed, or refuses the repository"
             );
-            report.note("git", &message);
+            report.add("git", Err(message.into()));
         } else if let Err(error) = passphrase::check(file) {
             report.add("git", Err(error));
         }
@@ -376,8 +410,9 @@ fn check_team(providers: &KeyProviders<'_>, report: &mut Report) {
             "cannot compare the key file with the remote's default branch",
             cause = "Git is not installed, or refuses the repository"
         );
-        report.note("git", &message);
+        report.add("git", Err(message.into()));
     }
+
     for fallback in key.forgeable_fallbacks().unwrap_or_default() {
         let help = "run `keyhost rekey`, then `keyhost team retire --remove-fallbacks`";
         report.note("team", &message!("{fallback}", help = "{help}"));
@@ -425,14 +460,26 @@ fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow
     let agent = Agent::new(options)?;
     let mut findings = diagnosis::examine(&agent, directory);
 
+    let is_named = global.named_config().is_some();
+    let start = Path::new(".").join(directory);
+    let coverage = Coverage::search(&start, &path, is_named);
+    let states_below = coverage
+        .modules
+        .keys()
+        .filter(|module| **module != start)
+        .flat_map(|module| {
+            diagnosis::examine_states(&agent, module.strip_prefix(".").unwrap_or(module))
+        });
+
     let below = leftovers::search(&agent, directory);
-    for backup in below.backups.into_iter().map(Finding::UnencryptedBackup) {
-        if !findings.contains(&backup) {
-            findings.push(backup);
+    let backups = below.backups.into_iter().map(Finding::UnencryptedBackup);
+    for finding in states_below.chain(backups) {
+        if !findings.contains(&finding) {
+            findings.push(finding);
         }
     }
-    for omission in &below.omissions {
-        report.note("search", omission);
+    for omission in below.omissions {
+        report.add("search", Err(omission.into()));
     }
 
     // If several commands are suggested, each must leave the shell in its directory for the next.
@@ -441,14 +488,9 @@ fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow
         let message = advice
             .clone()
             .describe_in(&finding, &providers, Path::new(""));
-        match finding {
-            Finding::UnencryptedBackup(_) => report.note("backup", &message),
-            _ => report.add("state", Err(message.into())),
-        }
+        report.add("state", Err(message.into()));
     }
 
-    let is_named = global.named_config().is_some();
-    let coverage = Coverage::search(&Path::new(".").join(directory), &path, is_named);
     for problem in guard::problems(global, coverage) {
         report.add("guard", Err(problem.into()));
     }

@@ -37,6 +37,7 @@ use rustix::process::Pid;
 use serde_json::{Map, Value};
 
 use super::init::guard::add_after_write;
+use super::init::lists;
 use crate::cli::{Exec, Global};
 use crate::error::{CommandEnded, StartFailed, UsageError};
 use crate::{advice, background, files, stderr};
@@ -171,7 +172,7 @@ fn run_prepared(
 
     let code = exit_code(status?);
     if !is_nested {
-        warnings::warn_after(command, setup, code);
+        warnings::warn_after(setup, code);
     }
     let checked = match bypass_check {
         Some(check) if code == 0 => check.after(&setup.agent),
@@ -182,6 +183,7 @@ fn run_prepared(
         None => Ok(()),
     };
     add_after_write(guard::missing_after_command(&setup.agent));
+    lists::note_changed(setup.agent.take_changed_lists());
 
     checked?;
     if code != 0 {

@@ -14,6 +14,7 @@
 
 pub(super) mod gitignore;
 pub(super) mod guard;
+pub(super) mod lists;
 pub(super) mod passphrase;
 pub(super) mod unsearched;
 
@@ -32,7 +33,7 @@ use keyhost_config::{Config, lookup};
 use keyhost_secrets::message::{Message, message, shell_word};
 
 use crate::advice::{self, Advice};
-use crate::cli::{Global, Init, InitPrint, Kdf, Search};
+use crate::cli::{Global, Guards, Init, InitPrint, Kdf, Search};
 use crate::error::UsageError;
 use crate::global::{lost_config, missing_configs, utf8};
 use crate::{files, stderr};
@@ -75,7 +76,7 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         let mut report = String::from(
             "kept the configurations below this directory; for a passphrase here too, pass `--kdf pbkdf2`\n",
         );
-        report += &guard::install_all(global, None, &command.guards)?;
+        protect(global, None, &command.guards, &mut report)?;
         files::print(advice.complete(&report))?;
         return guard::require_all(global, &command.guards);
     }
@@ -110,13 +111,35 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     };
 
     let used = shared.unwrap_or(&config);
-    report += &guard::install_all(global, Some(used), &command.guards)?;
+    protect(global, Some(used), &command.guards, &mut report)?;
     if command.recipients.is_some() {
         report += "\nTo check your access:\n  keyhost doctor\n";
     }
     report += &next_steps(global, &config, used)?;
     files::print(advice.complete(&report))?;
     guard::require_all(global, &command.guards)
+}
+
+/// Writes the lists of states and the guards, and adds that to `report`. The lists come first,
+/// because the guard of an earlier release is a sign of a state. See [`guard::install_all`] for
+/// `used_config`.
+pub(super) fn protect(
+    global: &Global,
+    used_config: Option<&Path>,
+    guards: &Guards,
+    report: &mut String,
+) -> anyhow::Result<()> {
+    lists::update(global, &guard::covered_directory(global), report)?;
+    *report += &guard::install_all(global, used_config, guards)?;
+    Ok(())
+}
+
+/// A module's directory in a report.
+fn module_name(module: &Path) -> String {
+    match module.strip_prefix(".").unwrap_or(module) {
+        here if here.as_os_str().is_empty() => "the working directory".to_owned(),
+        there => files::shown(there),
+    }
 }
 
 /// `config` may be missing, or exist for another purpose, such as a credentials helper.

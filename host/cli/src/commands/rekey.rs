@@ -2,18 +2,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use anyhow::bail;
+use keyhost::envelope::is_encrypted;
 use keyhost::tofu::diagnosis::Finding;
 use keyhost::tofu::{Migration, Module, OtherMethod, Rekeyed};
 use keyhost_config::module::guard_files;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::shown_text::sanitize;
 
 use super::init::guard::add_after_write;
+use super::init::lists;
 use crate::advice::{self, Advice};
 use crate::cli::{Global, Rekey};
 use crate::key_versions::KeyVersions;
 use crate::modules::{self, Place, ScanPurpose};
-use crate::{error, stderr};
+use crate::{error, files, stderr};
 
 /// Re-encrypts states in their backends.
 pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
@@ -56,9 +58,11 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
         ));
     }
 
-    report.warn_about_leftovers();
+    let leftovers = report.report_leftovers();
     report.note_totals(command);
-    report.errors.extend(gaps.errors);
+    report
+        .errors
+        .extend(gaps.errors.into_iter().chain(leftovers));
     report.note_next_steps(command);
     error::fail_if_any(&report.errors)
 }
@@ -72,6 +76,7 @@ struct Finished {
     backups: Vec<PathBuf>,
     /// The module's directory, if the write should add a guard there.
     unguarded: Option<PathBuf>,
+    changed_lists: BTreeSet<PathBuf>,
 }
 
 /// Rewrites one state.
@@ -105,6 +110,7 @@ fn rekey(command: &Rekey, module: &Module<'_>, workspace: &str) -> keyhost::Resu
         location: module.location(workspace),
         backups,
         unguarded: unguarded.flatten(),
+        changed_lists: module.take_changed_lists(),
     })
 }
 
@@ -121,6 +127,8 @@ struct Report {
     /// These have been printed.
     errors: Vec<anyhow::Error>,
     backups: BTreeSet<PathBuf>,
+    backup_failures: Vec<Message>,
+    changed_lists: BTreeSet<PathBuf>,
     guards: BTreeSet<PathBuf>,
     /// By their `team retire` command, without its own options.
     retirements: BTreeMap<String, Retirement>,
@@ -142,8 +150,10 @@ impl Report {
                 location,
                 backups,
                 unguarded,
+                changed_lists,
             }) => {
                 self.backups.extend(backups);
+                self.changed_lists.extend(changed_lists);
                 match state {
                     Some((rekeyed, advice)) => self.add_state(command, place, &rekeyed, &advice),
                     None => note_progress(place, &place.no_state(&location)),
@@ -160,6 +170,8 @@ impl Report {
 
     fn add_state(&mut self, command: &Rekey, place: &Place<'_>, result: &Rekeyed, advice: &Advice) {
         self.key_versions.add(&result.member_versions, advice);
+        self.backup_failures
+            .extend_from_slice(&result.backup_failures);
         if result.needs_retire || result.has_forgeable_fallback {
             let retire = advice.command("keyhost team retire");
             let retirement = self.retirements.entry(retire).or_insert(Retirement {
@@ -193,15 +205,28 @@ impl Report {
         self.backups.len() + self.retirements.len() + self.key_versions.advised()
     }
 
-    fn warn_about_leftovers(&self) {
+    /// Prints what the rekey has left behind, and returns the errors.
+    fn report_leftovers(&self) -> Vec<anyhow::Error> {
         let advice = advice::current().among_commands(self.commands());
-        let warn = |finding| stderr::warning(&advice.clone().describe(&finding));
-        for path in &self.backups {
-            warn(Finding::UnencryptedBackup(path.clone()));
-        }
+        let describe = |finding| advice.clone().describe(&finding);
         for path in &self.guards {
-            warn(Finding::LeftoverGuard(path.clone()));
+            stderr::warning(&describe(Finding::LeftoverGuard(path.clone())));
         }
+
+        // A later workspace may have encrypted a backup that an earlier one saw.
+        let is_unencrypted = |path: &&PathBuf| {
+            !files::read(path).is_ok_and(|bytes| is_encrypted(bytes).unwrap_or(false))
+        };
+        let unencrypted = self.backups.iter().filter(is_unencrypted);
+        let errors: Vec<_> = unencrypted
+            .map(|path| describe(Finding::UnencryptedBackup(path.clone())))
+            .chain(self.backup_failures.iter().cloned())
+            .map(anyhow::Error::from)
+            .collect();
+        for error in &errors {
+            stderr::error(error);
+        }
+        errors
     }
 
     fn note_totals(&self, command: &Rekey) {
@@ -222,6 +247,7 @@ impl Report {
     }
 
     fn note_next_steps(&self, command: &Rekey) {
+        lists::note_changed(self.changed_lists.iter().cloned());
         if self.rekeyed > 0 && !command.dry_run && command.migrate_to.is_none() {
             stderr::note(
                 "note: old bucket versions, backups and commits are not re-encrypted; delete them or change the secrets in them",

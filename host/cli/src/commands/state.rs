@@ -14,6 +14,7 @@ use keyhost::key_provider::KeyProviders;
 use keyhost::readers::Readers;
 use keyhost::state::Sealed;
 use keyhost::state::indent::write_indented;
+use keyhost::team;
 use keyhost::unit::StatePaths;
 use keyhost::{StateEncryption, TargetName};
 use keyhost_config::Config;
@@ -73,7 +74,12 @@ fn encrypt(global: &Global, command: &StateEncrypt) -> anyhow::Result<()> {
     let destination = &command.destination;
     if command.check {
         return batch::check(files, None, "encrypted", |path| {
-            envelope::is_encrypted(files::read(path)?)
+            // `tofu` leaves an empty file when it moves a state to another backend.
+            let bytes = files::read(path)?;
+            if bytes.is_empty() && !files::is_standard_stream(path) {
+                return Ok(true);
+            }
+            envelope::is_encrypted(bytes)
                 .with_context(|| format!("{} cannot be checked", files::name(path)))
         });
     }
@@ -312,6 +318,9 @@ impl<'a> Targets<'a> {
     /// own advice, such as to update the checkout or to check the passphrase, would mislead.
     fn name_owner(&self, global: &Global, file: &Path, error: anyhow::Error) -> anyhow::Error {
         let is_undecrypted = matches!(error.downcast_ref(), Some(keyhost::Error::Closed { .. }));
+        if is_undecrypted && let Some(owner) = team::other_owner(&self.providers, file) {
+            return owner.into();
+        }
         if !is_undecrypted || self.chosen.is_some() || global.named_config().is_some() {
             return error;
         }

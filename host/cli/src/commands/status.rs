@@ -76,6 +76,15 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
         Format::Json => files::print_json(&report.entries)?,
         Format::Text => files::print(report.keys.text())?,
     }
+    // `--key-file` leaves out other keys' modules, and a drill tests only the recovery key.
+    if command.check && command.modules.key_file.is_none() && !is_drill {
+        for directory in &command.modules.directories {
+            report
+                .findings
+                .add_leftovers(inventory.leftovers(directory));
+        }
+    }
+
     if purpose != ScanPurpose::Prove {
         return report.findings.conclude(global, command, &report.errors);
     }
@@ -83,7 +92,7 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
     for directory in &command.modules.directories {
         report.access.search(&mut inventory, directory);
     }
-    let access = report.access.report(&who)?;
+    let access = report.access.report(&who, command.revoked)?;
     conclude_access(global, command, access, &report.findings, report.errors)
 }
 

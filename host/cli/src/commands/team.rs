@@ -31,7 +31,7 @@ use crate::{files, stderr};
 pub(super) use arguments::identify;
 
 /// The first step after a removal.
-const COPIED_KEYS: &str = "First replace each remaining key that they could have copied, such as a CI job's or the recovery key.\n";
+const COPIED_KEYS: &str = "If they could have copied a remaining key, such as a CI job's or the recovery key, replace that one before you rekey.\n";
 
 /// The longest public key that is shown in full, in bytes.
 const MAXIMUM_SHOWN_KEY: usize = 80;
@@ -40,7 +40,7 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
     if global.recovery_identity.is_some() {
         let message = message!(
             "a recovery key cannot unlock a team key",
-            help = "after losing the key file, run `keyhost team init`, then `keyhost rekey --recovery-identity FILE`"
+            help = "after losing the key file, run `keyhost team init MEMBER`, then `keyhost rekey --recovery-identity FILE`; if keyhost.hcl has another key, such as one whose service is down, move that file aside first"
         );
         return Err(UsageError::new(message).into());
     }
@@ -52,7 +52,7 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
 
     match &team.command {
         TeamCommand::Init(command) => setup::init(global, team, command),
-        TeamCommand::Convert { members } => setup::convert(global, members),
+        TeamCommand::Convert { members, recovery } => setup::convert(global, members, recovery),
         TeamCommand::Add(command) => {
             let members = arguments::named_members(command)?;
             if command.recovery {
@@ -60,7 +60,7 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
             }
             edit(&|key| key.add(&members))
         }
-        TeamCommand::Remove { names, revoked } => {
+        TeamCommand::Remove { names, revoked, .. } => {
             let names: Vec<_> = identify(names)?.iter().map(Who::word).collect();
             with_key(global, team, |key| remove(global, key, &names, revoked))
         }
@@ -103,6 +103,9 @@ fn with_key(
         TeamCommand::Add(TeamAdd { classical, .. }) | TeamCommand::Merge { classical, .. } => {
             key.allow_classical(classical.allow_classical)
         }
+        TeamCommand::Remove {
+            allow_no_recovery, ..
+        } => key.allow_no_recovery(*allow_no_recovery),
         _ => key,
     };
     work(&key)
@@ -149,6 +152,16 @@ impl KeyFileVersion {
 }
 
 fn verify(key: &TeamKey<'_>, base: Option<&KeyFileVersion>) -> anyhow::Result<()> {
+    let committed = match base {
+        Some(_) => None,
+        None => key
+            .committed_version()?
+            .map(|(bytes, name)| KeyFileVersion {
+                contents: bytes.into(),
+                name,
+            }),
+    };
+    let base = base.or(committed.as_ref());
     let changes = key.verify(base.map(KeyFileVersion::parts))?;
 
     let file = files::shown(key.path());

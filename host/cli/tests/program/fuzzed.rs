@@ -36,6 +36,7 @@ const TARGETS: [(&str, Target); 27] = [
     ("module_file", fuzz::module_file),
     ("oci", fuzz::oci),
     ("process_arguments", fuzz::process_arguments),
+    ("state_list", fuzz::state_list),
     ("storage_entry", fuzz::storage_entry),
     ("team_file", fuzz::team_file),
     ("terraform_message", fuzz::terraform_message),

@@ -16,6 +16,7 @@ use keyhost_secrets::shown_text;
 use super::assemble;
 use crate::language::evaluate::{Evaluator, Scope};
 use crate::load::module::own_file;
+use crate::load::paths::{as_stored, composed};
 use crate::load::read::read;
 use crate::load::source_map::Sources;
 use crate::parse::document::{Attribute, Block, Body};
@@ -141,7 +142,7 @@ impl States {
         let mut locations = Vec::new();
         for module in &self.modules {
             if module.applies_to(directory) {
-                locations.extend(module.expand(path, is_excluded)?);
+                locations.extend(module.with_stored_names(path).expand(path, is_excluded)?);
             }
         }
         Ok(locations)
@@ -251,20 +252,20 @@ fn matches(pattern: &Pattern, path: &Path) -> bool {
         require_literal_separator: true,
         ..MatchOptions::new()
     };
-    pattern.matches_path_with(path, options)
+    pattern.matches_path_with(&composed(path), options)
 }
 
 /// The pattern that a label stands for, if it has a `*`.
 fn of_label(label: &Path) -> Option<Result<Pattern, &'static str>> {
     let text = label.to_str().filter(|text| text.contains(WILDCARD))?;
-    Some(Pattern::new(text).map_err(|error| error.msg))
+    Some(Pattern::new(&composed(text.as_ref()).to_string_lossy()).map_err(|error| error.msg))
 }
 
 impl Declaration {
     /// Whether the label names or matches `directory`, which is relative to the configuration.
     #[doc(hidden)]
     pub fn applies_to(&self, directory: &Path) -> bool {
-        self.directory == directory
+        composed(&self.directory) == composed(directory)
             || self
                 .pattern
                 .iter()
@@ -320,13 +321,26 @@ impl Declaration {
         ))
     }
 
-    fn with_stem(&self, stem: &str) -> Self {
-        let mut expanded = self.clone();
-        let files = expanded
+    /// Spells the files as the directory of `module` has them.
+    fn with_stored_names(&self, module: &Path) -> Self {
+        let mut stored = self.clone();
+        for file in stored.files_mut().filter(|file| !file.is_ascii()) {
+            *file = as_stored(module, file.as_ref()).display().to_string();
+        }
+        stored
+    }
+
+    fn files_mut(&mut self) -> impl Iterator<Item = &mut String> {
+        let backend_files = self
             .backend_config
             .iter_mut()
             .filter(|entry| is_file(entry));
-        for file in files.chain(&mut expanded.var_files) {
+        backend_files.chain(&mut self.var_files)
+    }
+
+    fn with_stem(&self, stem: &str) -> Self {
+        let mut expanded = self.clone();
+        for file in expanded.files_mut() {
             *file = file.replace(WILDCARD, stem);
         }
         expanded

@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use icu_normalizer::ComposingNormalizerBorrowed;
+
 /// The absolute path, without links. An empty path is the working directory.
 pub fn canonical(path: &Path) -> PathBuf {
     Path::new(".")
@@ -34,4 +36,35 @@ pub fn absolute(module: &Path, path: impl AsRef<Path>) -> PathBuf {
 /// Like [`canonical`], for a file that may not exist yet.
 pub fn target(file: &Path) -> PathBuf {
     canonical(&absolute(Path::new("."), file))
+}
+
+/// The path in Unicode NFC. OpenTofu converts every string to that form, but a file system may keep
+/// a name in NFD.
+pub fn composed(path: &Path) -> PathBuf {
+    match path.to_str() {
+        Some(text) if !text.is_ascii() => {
+            let text = ComposingNormalizerBorrowed::new_nfc().normalize(text);
+            text.into_owned().into()
+        }
+        _ => path.to_owned(),
+    }
+}
+
+/// Spells a path in NFC, which starts at `base`, with the names that the file system has.
+pub fn as_stored(base: &Path, path: &Path) -> PathBuf {
+    let mut stored = PathBuf::new();
+    for part in path {
+        let directory = Path::new(".").join(base).join(&stored);
+        if part.is_ascii() || directory.join(part).exists() {
+            stored.push(part);
+            continue;
+        }
+
+        let entries = directory.read_dir().into_iter().flatten().flatten();
+        let name = entries
+            .map(|entry| entry.file_name())
+            .find(|name| composed(name.as_ref()) == part);
+        stored.push(name.as_deref().unwrap_or(part));
+    }
+    stored
 }

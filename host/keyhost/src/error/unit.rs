@@ -203,6 +203,10 @@ pub enum UnitError {
     ReaderChange(Vec<String>),
     /// OpenTofu would select another key than keyhost, because their inputs differ.
     DifferentInputs(Message),
+    /// A team key's list of states is missing, invalid or cannot get a line that it needs.
+    StateList(Message),
+    /// The command would write a local state with `-lock=false`.
+    UnlockedWrite,
     /// An option makes `tofu state` write a state without encryption.
     #[non_exhaustive]
     PlaintextStateFile {
@@ -237,6 +241,8 @@ impl UnitError {
             | Self::AmbiguousProvider { .. }
             | Self::UnprintableValue(_)
             | Self::DifferentInputs(_)
+            | Self::StateList(_)
+            | Self::UnlockedWrite
             | Self::UnknownUnit(_)
             | Self::JsonConfiguration(_)
             | Self::CopiedConfiguration(_)
@@ -449,7 +455,11 @@ impl Explain for UnitError {
                 ),
                 help = "move the state to another backend"
             ),
-            Self::DifferentInputs(message) => message.clone(),
+            Self::DifferentInputs(message) | Self::StateList(message) => message.clone(),
+            Self::UnlockedWrite => message!(
+                "with -lock=false, tofu could change resources and not save the local state",
+                help = "remove -lock=false"
+            ),
             Self::LostEncryption => message!(
                 "the key came from the TF_ENCRYPTION that `keyhost exec` inherited, which is no longer available",
                 help = "run `keyhost exec` again"

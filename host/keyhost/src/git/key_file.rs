@@ -11,10 +11,13 @@ use std::fs;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, message, shell_word};
+use keyhost_secrets::shown_text::sanitize;
 use memchr::memmem;
 use tempfile::NamedTempFile;
 
+use super::branches::narrowed_remote;
+use super::default_branch::DefaultBranch;
 use super::{blob, is_in_repository, object_name, output, try_output};
 use crate::keys::team::file::HEADER;
 use crate::paths::{canonical, directory_of};
@@ -57,6 +60,38 @@ pub(crate) fn read_from_head(file: &Path) -> Option<Vec<u8>> {
     key_file_blob(&directory_of(file), "HEAD", file.file_name()?.as_ref()).ok()
 }
 
+/// A key file as the default branch has it, or else the current commit, with that version's name.
+pub(crate) fn read_trusted(file: &Path) -> Result<Option<(Vec<u8>, String)>, Message> {
+    let file = &canonical(file);
+    let name = file.file_name().unwrap_or_default();
+    for branch in DefaultBranch::all(file)? {
+        if !branch.entries(&[file])?.is_empty() {
+            let revision = format!("refs/remotes/{}", branch.name);
+            let bytes = key_file_blob(&directory_of(file), &revision, name.as_ref())?;
+            return Ok(Some((bytes, branch.name.to_owned())));
+        }
+    }
+    Ok(read_from_head(file).map(|bytes| (bytes, "HEAD".to_owned())))
+}
+
+pub(crate) fn has_remote(file: &Path) -> bool {
+    try_output(&directory_of(file), &["remote"]).is_some_and(|names| !names.is_empty())
+}
+
+/// Whether a version of a key file that `is_wanted` is on a remote branch, or else in `HEAD`.
+pub(crate) fn is_saved(file: &Path, has_remote: bool, is_wanted: impl Fn(&[u8]) -> bool) -> bool {
+    let directory = directory_of(file);
+    let name = file.file_name().unwrap_or_default();
+    let start = if has_remote { "--remotes" } else { "HEAD" };
+
+    let list = ["--literal-pathspecs", "rev-list", start, "--"].map(OsStr::new);
+    let commits = try_output(&directory, &[&list[..], &[name]].concat()).unwrap_or_default();
+    String::from_utf8_lossy(&commits)
+        .lines()
+        .flat_map(|commit| key_file_blob(&directory, commit, name.as_ref()))
+        .any(|bytes| is_wanted(&bytes))
+}
+
 /// A version of a file that may be a key file.
 pub(crate) struct KeyFileVersion {
     /// Relative to the top of the repository.
@@ -72,11 +107,21 @@ pub(crate) fn all_versions(
     root: &Path,
     suffixes: &BTreeSet<String>,
 ) -> Result<Vec<KeyFileVersion>, Message> {
-    if output(root, &["rev-parse", "--is-shallow-repository"])?.starts_with(b"true") {
+    let is_shallow = output(root, &["rev-parse", "--is-shallow-repository"])?.starts_with(b"true");
+    let fetch = if is_shallow {
+        "git fetch --unshallow"
+    } else {
+        "git fetch"
+    };
+    if let Some(remote) = narrowed_remote(root) {
+        let remote = shell_word(&sanitize(&remote));
         return Err(message!(
-            "the clone is shallow",
-            help = "run `git fetch --unshallow`"
+            "the clone lacks branches",
+            help = "run `git remote set-branches {remote} '*' && {fetch} {remote}`"
         ));
+    }
+    if is_shallow {
+        return Err(message!("the clone is shallow", help = "run `{fetch}`"));
     }
 
     let patterns = suffixes

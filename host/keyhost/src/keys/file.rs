@@ -121,14 +121,19 @@ impl LockedFile {
         self.metadata.len() == 0
     }
 
-    /// Whether anyone but the owner may read the file.
-    pub fn is_readable_by_others(&self) -> bool {
-        self.metadata.mode() & 0o044 != 0
-    }
-
-    /// Whether the file has hard links other than this path.
-    pub fn has_hard_links(&self) -> bool {
-        self.metadata.nlink() > 1
+    /// Call this before replacing a state.
+    ///
+    /// # Errors
+    /// If the file has other hard links. They would keep the old contents, and a `tofu` that waits
+    /// for the lock would write there.
+    pub fn refuse_hard_links(&self) -> io::Result<()> {
+        if self.metadata.nlink() > 1 {
+            return Err(io::Error::other(message!(
+                "it has other hard links, which would keep the old contents",
+                help = "delete those links, or replace the file with a copy of itself"
+            )));
+        }
+        Ok(())
     }
 
     /// Reads the whole file.
@@ -150,11 +155,6 @@ impl LockedFile {
     /// # Errors
     /// If writing fails or the file changed since it was opened. It is then left as it is.
     pub fn replace(&self, content: Content<'_>, access: Access) -> io::Result<Vec<Warning>> {
-        let (_, warnings) = self.swap(content, access)?;
-        Ok(warnings)
-    }
-
-    fn swap(&self, content: Content<'_>, access: Access) -> io::Result<(File, Vec<Warning>)> {
         let keep_access = |new: &File| {
             let created = new.metadata()?;
             let uid = self.metadata.uid();
@@ -175,28 +175,12 @@ impl LockedFile {
             new.set_permissions(Permissions::from_mode(mode))
         };
 
-        let (new, unsynced) =
+        let (_, unsynced) =
             atomic::replace(&self.path, content, keep_access, || self.refuse_changed())?;
         let mut warnings = Vec::from_iter(unsynced);
         if !self.is_descriptor {
             let is_durable = warnings.is_empty();
             warnings.extend(stale::invalidate(&self.file, is_durable));
-        }
-        Ok((new, warnings))
-    }
-
-    /// Replaces the file and keeps its mode. The mode is restored only after the rename, so that
-    /// only the owner can read the plaintext in the temporary file.
-    ///
-    /// # Errors
-    /// As for [`Self::replace`].
-    pub fn replace_with_plaintext(&self, content: Content<'_>) -> io::Result<Vec<Warning>> {
-        let (new, mut warnings) = self.swap(content, Access::OwnerOnly)?;
-        let kept = self
-            .mode()
-            .and_then(|mode| new.set_permissions(Permissions::from_mode(mode)));
-        if let Err(error) = kept {
-            warnings.push(Warning::ModeChanged(error));
         }
         Ok(warnings)
     }
@@ -333,20 +317,14 @@ mod tests {
     }
 
     #[test]
-    fn plaintext_is_owner_only_until_it_is_renamed() {
+    fn an_owner_only_file_loses_its_mode() {
         let directory = tempfile::tempdir().expect("directory");
         let path = directory.path().join("a");
         fs::write(&path, "old").expect("write");
         fs::set_permissions(&path, Permissions::from_mode(0o644)).expect("chmod");
-        let original = LockedFile::open(&path).expect("open");
-        let (new, _) = original
-            .swap(&|writer| writer.write_all(b"new"), Access::OwnerOnly)
-            .expect("replaced");
-        assert_eq!(new.metadata().expect("metadata").mode() & 0o777, 0o600);
-        fs::set_permissions(&path, Permissions::from_mode(0o640)).expect("chmod");
         LockedFile::open(&path)
-            .and_then(|original| original.replace_with_plaintext(&|_| Ok(())))
+            .and_then(|original| original.replace(&|_| Ok(()), Access::OwnerOnly))
             .expect("replaced");
-        assert_eq!(fs::metadata(&path).expect("metadata").mode() & 0o777, 0o640);
+        assert_eq!(fs::metadata(&path).expect("metadata").mode() & 0o777, 0o600);
     }
 }

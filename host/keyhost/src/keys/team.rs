@@ -40,6 +40,7 @@ use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_native::Error::{AccessDenied, Metadata};
 use keyhost_policy::descriptor::{Attribute, AttributeType};
+use keyhost_policy::log::NoLog;
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
@@ -51,6 +52,7 @@ use super::key_provider::KeyProviders;
 use super::key_provider::registry::ProviderType;
 use super::key_provider::resolve::ProviderBlocks;
 use crate::error::{Error, Result};
+use crate::keys::team::member::list_members;
 use error::{TeamError, for_key, refused};
 use file::KeyFile;
 use keys::PrivateKeys;
@@ -409,6 +411,7 @@ impl TeamBlock {
             file: file.to_owned(),
             // `reasons` is the public form of `causes`, as plain text.
             reasons: causes.iter().map(Message::to_string).collect(),
+            members: list_members(members.iter().copied()),
             is_member,
             has_unusable_key,
             causes,
@@ -441,6 +444,32 @@ pub(crate) fn require_own_access(providers: &KeyProviders<'_>, address: &Address
 
     let team = Team::load(providers, &team)?;
     team.block.require_own_access(providers, &team.file)
+}
+
+/// The key file of a block. Its `identity` is not evaluated, since that may run a command, or be
+/// someone else's.
+pub(crate) fn file_of_block(providers: &KeyProviders<'_>, address: &Address) -> Result<PathBuf> {
+    let attributes = providers.blocks.plain_attributes(address)?;
+    let file = attributes.get("file").and_then(|value| value.as_str());
+
+    let settings = keyhost_native::Settings {
+        directory: providers.config.directory().to_owned(),
+        ..keyhost_native::Settings::default()
+    };
+    Ok(settings.path(file.unwrap_or(FILE_NAME)))
+}
+
+/// Providers for a caller that only examines a configuration's blocks.
+pub(crate) fn for_reading_blocks(config: &keyhost_config::Config) -> KeyProviders<'_> {
+    KeyProviders::new(config, keyhost_sandbox::component::cache::Cache::none(), Arc::new(NoLog))
+}
+
+/// The absolute path of the key file that encrypts states, if there is one and it can be evaluated.
+pub(crate) fn file_of_states(providers: &KeyProviders<'_>) -> Option<PathBuf> {
+    let address = providers.blocks.team_of(&TargetName::State)?;
+    Some(crate::paths::target(
+        &file_of_block(providers, &address).ok()?,
+    ))
 }
 
 /// Fails if the provider at `address` is a member of the states' team key, but has another

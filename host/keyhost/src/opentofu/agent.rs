@@ -101,6 +101,8 @@ pub struct Agent {
     pub(crate) without_workspaces: Mutex<BTreeSet<BackendType>>,
     /// The environment variables that were removed because they hold a passphrase.
     passphrase_variables: Mutex<BTreeSet<OsString>>,
+    /// The lists of states that have changed, of which the user has not been told.
+    pub(crate) changed_lists: Mutex<BTreeSet<PathBuf>>,
     /// The warnings about the choice of a key, in order.
     key_warnings: Mutex<Vec<Message>>,
     /// The text of every warning that has been shown.
@@ -138,6 +140,7 @@ impl Agent {
             outdated: Mutex::default(),
             without_workspaces: Mutex::default(),
             passphrase_variables: Mutex::default(),
+            changed_lists: Mutex::default(),
             key_warnings: Mutex::default(),
             warnings: Mutex::default(),
         })
@@ -211,18 +214,26 @@ impl Agent {
     }
 
     /// Shows a warning, unless it was shown before.
-    pub fn warn_once(&self, message: &str) {
-        if self.warnings.lock().insert(message.to_owned()) {
-            self.options.callbacks.warn(message);
-        }
-    }
-
-    /// Like [`Agent::warn_once`], and keeps the warning's advice as data.
-    #[doc(hidden)]
     pub fn warn(&self, warning: &Message) {
         if self.warnings.lock().insert(warning.to_string()) {
             self.options.callbacks.warn_message(warning);
         }
+    }
+
+    /// `keyhost exec` tells the user after its command. Other callers have only warnings for that.
+    pub(crate) fn announce_changed_list(&self, list: PathBuf) {
+        if self.options.defers_errors {
+            self.changed_lists.lock().insert(list);
+            return;
+        }
+        let name = crate::paths::shown(&list);
+        self.warn(&Message::new(format!("{name} has a new line: commit it")));
+    }
+
+    /// The lists of states that have changed since the last call, and should be committed.
+    #[doc(hidden)]
+    pub fn take_changed_lists(&self) -> BTreeSet<PathBuf> {
+        std::mem::take(&mut self.changed_lists.lock())
     }
 
     pub(crate) fn announce_wait(&self, message: &str) {

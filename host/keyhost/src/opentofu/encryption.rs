@@ -50,6 +50,8 @@ use targets::{ensure_state_target, targets};
 use writer::Writer;
 use writer::probe::add_plaintext_probe;
 
+pub(crate) use writer::decryption_keys;
+
 /// Options for the generated `TF_ENCRYPTION`.
 #[derive(Clone, Debug)]
 pub struct Encryption {

@@ -2,6 +2,7 @@
 
 use super::runner::messages::find_state;
 use super::state_resolution::command_line::CommandLine;
+use super::state_resolution::state_list::{Conflicts, StateList};
 use super::state_resolution::survey::DataSources;
 use crate::keys::state::fields::Fields;
 
@@ -25,4 +26,14 @@ pub fn command_words(arguments: Vec<String>, inherited: &str) -> Option<Vec<Stri
     let line = CommandLine::new(arguments, &environment.into_iter().collect());
     let words = line.words().into_iter().map(str::to_owned);
     line.why_unclear().is_none().then(|| words.collect())
+}
+
+/// Whether a list of states reads the same after keyhost has written it. `None` if it is invalid.
+pub fn state_list_survives(bytes: &[u8]) -> Option<bool> {
+    let parse = |bytes| StateList::parse("list".as_ref(), bytes, Conflicts::KeepBothSides).ok();
+    let list = parse(bytes)?;
+    let written = list.text.to_string();
+    Some(
+        parse(written.as_bytes()).is_some_and(|again| again.text.records().eq(list.text.records())),
+    )
 }

@@ -19,6 +19,7 @@ pub(super) mod users;
 mod backend_files;
 pub(super) mod discovery;
 mod evidence;
+mod listing;
 mod locate;
 mod scan;
 mod shared_locations;
@@ -42,6 +43,7 @@ use super::state_resolution::environment::Environment;
 use super::state_resolution::lookup::Lookup;
 use super::state_resolution::resolver::Unit;
 use super::state_resolution::site::{self, Site};
+use super::state_resolution::state_list::Destination;
 use crate::error::{Error, Result};
 use crate::keys::key_provider::key_version::CurrentVersions;
 use crate::keys::migration::Migration;
@@ -51,7 +53,10 @@ use users::{FileValues, KeyFileUse, SelectedFile};
 pub use super::state_resolution::gap::Gap;
 pub use discovery::Skipped;
 #[doc(hidden)]
-pub use visit::{Schedule, Visited};
+pub use {
+    listing::KnownStates,
+    visit::{Schedule, Visited},
+};
 
 /// Finds the states below some directories, and gives access to them.
 pub struct Inventory<'a> {
@@ -116,6 +121,10 @@ impl Location {
     pub fn describe(&self) -> String {
         let backend = &self.inner.site.backend;
         backend.describe(workspace::DEFAULT, &self.launch.environment)
+    }
+
+    pub(crate) fn destination(&self) -> Destination {
+        Destination::new(&self.inner.site, &self.launch.environment)
     }
 
     /// Like [`Location::describe`], with the settings that tell it apart from `others`.

@@ -10,6 +10,7 @@
 //! 2. Take a [snapshot], which fails if `tofu` would drop a field, and check the new key with it.
 //! 3. Have `tofu` write: to a [`LocalCopy`] of a file, or to a remote state with a [`SpareCopy`].
 //! 4. Read the result back. Only then is the file replaced, or the spare copy deleted.
+//! 5. Re-encrypt the state's [backups].
 //!
 //! `tofu` gets its keys from keyhost's *agent*, which thereby sees which method decrypts the state,
 //! and can refuse a write. A [`Unit`] is one state with its configuration.
@@ -17,6 +18,8 @@
 //! `state pull` followed by `state push` is not safe. No lock is held in between, and `push` skips
 //! its serial check if the stored state is empty, so it would undo a concurrent `destroy`.
 
+mod backups;
+mod listing;
 mod local_copy;
 mod snapshot;
 mod spare_copy;
@@ -29,6 +32,7 @@ use std::time::{Duration, Instant};
 use keyhost_config::method::Method;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::crypto::random;
+use keyhost_secrets::message::Message;
 use keyhost_secrets::terminal;
 
 use super::agent::Session;
@@ -58,7 +62,7 @@ use crate::keys::team::{Team, require_own_access};
 use local_copy::LocalCopy;
 use snapshot::{Snapshot, take_snapshot};
 use spare_copy::SpareCopy;
-use uncommitted::uncommitted_generation;
+use uncommitted::require_saved_generation;
 
 /// A rewrite is repeated because an apply can replace the state before it is verified.
 const ATTEMPTS: usize = 3;
@@ -96,6 +100,8 @@ pub struct Rekeyed {
     /// Describes how the readers change.
     #[doc(hidden)]
     pub reader_changes: Vec<String>,
+    /// Describes each backup of the state that keeps an earlier key.
+    pub backup_failures: Vec<Message>,
 }
 
 /// What a [`Rekeyed`] says about the state that was replaced.
@@ -185,6 +191,9 @@ impl Module<'_> {
             if let Ok(None) = result {
                 self.note_empty(workspace);
             }
+            if let Ok(rekeyed) = &result {
+                self.finish_workspace(workspace, rekeyed.as_ref())?;
+            }
             // `Unconfirmed` names the spare copy of a state that may be damaged, so it is final.
             if let Ok(_) | Err(Error::Rekey(RekeyError::Unconfirmed { .. })) = result {
                 return result;
@@ -248,20 +257,36 @@ impl Module<'_> {
             return Ok(None);
         };
         let intent = intent?;
-        let goal = &intent.goal;
+        let check = |snapshot: &Snapshot| self.prepare_write(workspace, &intent.goal, snapshot);
+        match self.rewrite_copy(workspace, copy, &intent, lock_timeout, check)? {
+            Some(snapshot) => self
+                .finish(workspace, &intent, &Before::of(&snapshot))
+                .map(Some),
+            None => Ok(None),
+        }
+    }
 
+    /// Has `tofu` rewrite the copy, if its snapshot passes `check`, and replaces the original.
+    fn rewrite_copy(
+        &self,
+        workspace: &str,
+        copy: LocalCopy<'_, '_>,
+        intent: &Intent,
+        lock_timeout: Duration,
+        check: impl FnOnce(&Snapshot) -> Result<()>,
+    ) -> Result<Option<Snapshot>> {
         // `tofu` works on the copy, in a temporary module. The key is checked for the real one.
+        let goal = &intent.goal;
         let module = &copy.module;
         let Some(snapshot) = take_snapshot(module, workspace, lock_timeout)? else {
             return Ok(None);
         };
-
         module.require_encryption(workspace, goal)?;
-        self.check_key(workspace, goal, &snapshot, RekeyMode::Real)?;
+        check(&snapshot)?;
 
         // The `Write` does not matter: a copy that `tofu` left unchanged passes `read_back` only if
         // it has the goal's encryption already.
-        module.write(workspace, &intent, &snapshot, lock_timeout)?;
+        module.write(workspace, intent, &snapshot, lock_timeout)?;
         module
             .read_back(workspace, goal, lock_timeout)
             .map_err(RekeyError::unreadable_copy)?;
@@ -270,8 +295,29 @@ impl Module<'_> {
 
         let is_plaintext = matches!(goal, Goal::Other(OtherMethod::Unencrypted));
         copy.commit(is_plaintext)?;
-        self.result(workspace, goal, &Before::of(&snapshot))
-            .map(Some)
+        Ok(Some(snapshot))
+    }
+
+    /// The last steps before a state is overwritten.
+    fn prepare_write(&self, workspace: &str, goal: &Goal, snapshot: &Snapshot) -> Result<()> {
+        self.check_key(workspace, goal, snapshot, RekeyMode::Real)?;
+        match goal {
+            Goal::Key(_) => self.list_location(self.session(workspace)?.providers()),
+            Goal::Other(_) => Ok(()),
+        }
+    }
+
+    /// The steps after a state has been verified.
+    fn finish(&self, workspace: &str, intent: &Intent, before: &Before) -> Result<Rekeyed> {
+        let unit = Unit {
+            site: self.location.site.clone(),
+            workspace: workspace.to_owned(),
+            loaded: Arc::clone(&intent.loaded),
+        };
+        Ok(Rekeyed {
+            backup_failures: self.rekey_backups(&unit, intent),
+            ..self.result(workspace, &intent.goal, before)?
+        })
     }
 
     /// Rewrites a state in place, and keeps a spare copy if it may have been damaged. The first
@@ -289,7 +335,7 @@ impl Module<'_> {
         let intent = intent?;
         let goal = &intent.goal;
         self.require_encryption(workspace, goal)?;
-        self.check_key(workspace, goal, &snapshot, RekeyMode::Real)?;
+        self.prepare_write(workspace, goal, &snapshot)?;
 
         let mut attempts = 1;
         loop {
@@ -310,7 +356,7 @@ impl Module<'_> {
                 Ok(Write::Done) => {
                     let before = replaced.get_or_insert_with(|| Before::of(&snapshot));
                     match self.read_back(workspace, goal, lock_timeout) {
-                        Ok(()) => return self.result(workspace, goal, before).map(Some),
+                        Ok(()) => return self.finish(workspace, &intent, before).map(Some),
                         Err(error) => (error, true),
                     }
                 }
@@ -431,6 +477,7 @@ impl Module<'_> {
             context_changes: context_changes(&before.metadata, &after),
             migrated_to,
             was_unencrypted: before.is_unencrypted,
+            backup_failures: Vec::new(),
         })
     }
 
@@ -461,9 +508,7 @@ impl Module<'_> {
 
         let key = agent.encryption_key(&session, address)?;
         require_own_access(providers, address)?;
-        if let Some(warning) = uncommitted_generation(providers, address) {
-            agent.warn(&warning);
-        }
+        require_saved_generation(providers, address)?;
         Ok(Goal::Key(key))
     }
 

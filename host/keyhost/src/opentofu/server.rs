@@ -13,6 +13,7 @@ pub(super) mod key_check;
 
 mod call;
 mod callback;
+mod destination;
 mod plan_location;
 mod provide;
 mod request;
@@ -130,7 +131,7 @@ fn accept(listener: &UnixListener, agent: &Weak<Agent>, is_stopped: &AtomicBool)
         let started =
             stream.and_then(|stream| thread::Builder::new().spawn(move || serve(&shared, &stream)));
         if let Err(error) = started {
-            agent.warn_once(&format!("the agent failed to accept a request: {error}"));
+            agent.warn(&message!("the agent failed to accept a request: {error}"));
             thread::sleep(ACCEPT_BACKOFF);
         }
     }

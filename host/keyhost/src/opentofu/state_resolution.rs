@@ -19,6 +19,7 @@ pub(super) mod passed_over;
 pub(super) mod resolver;
 pub(super) mod site;
 pub(super) mod standalone;
+pub(super) mod state_list;
 pub(super) mod state_paths;
 pub(super) mod survey;
 pub(super) mod tree;

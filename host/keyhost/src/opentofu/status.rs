@@ -25,7 +25,7 @@ use std::path::PathBuf;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_policy::kind::PluginKind;
-use keyhost_secrets::message::{Explain, message};
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::shown_text::sanitize;
 use serde::Serialize;
 
@@ -39,6 +39,7 @@ use super::server::key_check::proof::Proof;
 use super::state_resolution::neighbour;
 use super::state_resolution::passed_over::PassedOver;
 use super::state_resolution::resolver::Unit;
+use super::state_resolution::state_list::StateList;
 use crate::error::Result;
 use crate::keys::key_provider::class::Class;
 use crate::keys::key_provider::key_version::KeyVersion;
@@ -51,7 +52,7 @@ use crate::keys::readers::{RECOVERY_KEY, Readers};
 use crate::keys::state::drift::Drift;
 use crate::keys::state::fallbacks;
 use crate::keys::team::versions::{MemberVersion, member_versions};
-use crate::keys::team::{Team, require_own_access};
+use crate::keys::team::{Team, file_of_states, require_own_access};
 use crate::kms::accepts_earlier_keys;
 use crate::paths::canonical;
 use added_fields::has_added_fields;
@@ -121,6 +122,10 @@ pub struct Status {
     #[doc(hidden)]
     #[serde(skip)]
     pub unguarded: Option<Unguarded>,
+    /// Why the team key's list of states is unusable.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub list_problem: Option<Message>,
 }
 
 /// The team key of a state. Its age and SSH members are among the state's recipients.
@@ -177,6 +182,9 @@ impl Module<'_> {
         if !self.runner.encryption.is_drill {
             self.review_fallbacks(&unit, providers, &mut status);
             status.unguarded = Unguarded::of_unit(self.runner.agent(), &unit);
+            status.list_problem = file_of_states(providers)
+                .filter(|key_file| key_file.exists())
+                .and_then(|key_file| Some(StateList::require(&key_file).err()?.explain()));
         }
         Ok(status)
     }

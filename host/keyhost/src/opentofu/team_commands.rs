@@ -18,6 +18,7 @@ mod selector;
 mod setup;
 mod sharing;
 mod summary;
+mod unreached;
 mod var_files;
 mod verify;
 
@@ -30,7 +31,6 @@ use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
 use keyhost_config::target::TargetName;
-use keyhost_native::Settings;
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::{Message, message};
 
@@ -41,7 +41,8 @@ use crate::keys::team::file::KeyFile;
 use crate::keys::team::keys::PrivateKeys;
 use crate::keys::team::metadata::GenerationRef;
 use crate::keys::team::recovery::unrecoverable;
-use crate::keys::team::{FILE_NAME, TeamBlock};
+use crate::keys::team::{TeamBlock, file_of_block};
+use crate::opentofu::state_resolution::state_list::StateList;
 
 pub use crate::keys::team::Unlocked;
 pub use crate::keys::team::file::MAXIMUM_SIZE;
@@ -49,11 +50,12 @@ pub use access::{Access, AccessReport, Step, Who};
 pub use changes::Outcome;
 pub use cleanup::Cleanup;
 pub use exposure::Exposures;
+pub use key_files::other_owner;
 pub use new_member::NewMember;
 pub use remove::Confirm;
 pub use retire::{Retirement, recovery_advice};
 pub use selector::Selector;
-pub use setup::{Setup, consequences, is_convertible};
+pub use setup::{Setup, consequences, is_convertible, passphrases};
 pub use summary::{GenerationSummary, KeySummary, Summary};
 
 /// The key file of a `key_provider "team"` block.
@@ -63,6 +65,7 @@ pub struct TeamKey<'a> {
     /// The other configurations that use the key file, with their paths.
     others: Vec<(PathBuf, Config)>,
     allows_classical: bool,
+    allows_no_recovery: bool,
 }
 
 impl<'a> TeamKey<'a> {
@@ -86,6 +89,7 @@ impl<'a> TeamKey<'a> {
             block,
             others: Vec::new(),
             allows_classical: false,
+            allows_no_recovery: false,
         })
     }
 
@@ -100,6 +104,26 @@ impl<'a> TeamKey<'a> {
     /// The path of the key file.
     pub fn path(&self) -> &Path {
         &self.block.path
+    }
+
+    /// The path of the key file's list of states.
+    #[doc(hidden)]
+    pub fn list_path(&self) -> PathBuf {
+        StateList::path_of(self.path())
+    }
+
+    /// Unlocks each team key that a remote state needs. Returns the failures.
+    #[doc(hidden)]
+    pub fn try_remote_keys(providers: &'a KeyProviders<'a>) -> Vec<(Address, crate::Error)> {
+        let mut failures = Vec::new();
+        for address in blocks(providers) {
+            if providers.blocks.is_only_for_remote_states(&address)
+                && let Err(error) = Self::new(providers, &address).and_then(|key| key.verify(None))
+            {
+                failures.push((address, error));
+            }
+        }
+        failures
     }
 
     /// Advises a recovery key if no public key could recover the states.
@@ -189,17 +213,4 @@ fn choose(providers: &KeyProviders<'_>, named: Option<&Address>) -> Result<Addre
         ),
     };
     Err(ConfigError::from(message).into())
-}
-
-/// The key file of a block. Its `identity` is not evaluated, since that may run a command, or be
-/// someone else's.
-fn file_of_block(providers: &KeyProviders<'_>, address: &Address) -> Result<PathBuf> {
-    let attributes = providers.blocks.plain_attributes(address)?;
-    let file = attributes.get("file").and_then(|value| value.as_str());
-
-    let settings = Settings {
-        directory: providers.config.directory().to_owned(),
-        ..Settings::default()
-    };
-    Ok(settings.path(file.unwrap_or(FILE_NAME)))
 }

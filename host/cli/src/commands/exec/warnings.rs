@@ -8,11 +8,11 @@
 use std::path::Path;
 
 use keyhost::team::Selector;
+use keyhost::tofu::Migration;
 use keyhost::tofu::diagnosis::{self, Finding};
-use keyhost::tofu::{Migration, Mode};
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::Message;
 
-use super::encryption::{Setup, TfEncryption};
+use super::encryption::Setup;
 use crate::cli::Exec;
 use crate::{advice, stderr};
 
@@ -20,7 +20,7 @@ use crate::{advice, stderr};
 pub(super) fn warn_before(command: &Exec, setup: &Setup) {
     let config = setup.module.config();
     for warning in config.warnings() {
-        setup.agent.warn_once(warning);
+        setup.agent.warn(&Message::parse(warning));
     }
     setup.agent.warn_about_search();
 
@@ -38,11 +38,7 @@ pub(super) fn warn_before(command: &Exec, setup: &Setup) {
 }
 
 /// Explains what went wrong. The errors of `tofu`'s requests come last, where the user sees them.
-pub(super) fn warn_after(command: &Exec, setup: &Setup, exit_code: u8) {
-    if exit_code == 0 {
-        warn_if_keys_unused(command, setup);
-    }
-
+pub(super) fn warn_after(setup: &Setup, exit_code: u8) {
     // `tofu plan -detailed-exitcode` reports changes with exit code 2.
     let succeeded = exit_code == 0 || exit_code == 2 && setup.invocation.is_tofu();
     let mut findings = diagnosis::after_command(&setup.agent, &setup.migration, succeeded);
@@ -67,24 +63,6 @@ pub(super) fn warn_after(command: &Exec, setup: &Setup, exit_code: u8) {
     setup.agent.warn_about_search();
     setup.agent.repeat_key_warnings();
     report_failed_requests(setup, succeeded);
-}
-
-/// Warns if the user ran `exec` only for its keys, but no `tofu` can have used them.
-fn warn_if_keys_unused(command: &Exec, setup: &Setup) {
-    let is_unused = match setup.invocation.mode {
-        Mode::Terraform => true,
-        Mode::Wrapper => !setup.agent.was_used(),
-        _ => false,
-    };
-    // Without targets, the settings provide no key, and only let the agent check modules.
-    let provides_keys = setup.module.has_targets()
-        && matches!(setup.tf_encryption, Some(TfEncryption::Settings(_)));
-    let is_for_keys = provides_keys && command.addresses.is_empty();
-    if is_unused && is_for_keys {
-        stderr::warning(&message!(
-            "the command requested no key; only tofu reads TF_ENCRYPTION, and a script must not replace it"
-        ));
-    }
 }
 
 /// Prints the errors that the agent returned to `tofu`. They are only warnings if the command

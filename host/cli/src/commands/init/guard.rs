@@ -37,20 +37,31 @@ pub(super) fn uses_keyhost(module: &Outline) -> bool {
     provider.is_some_and(|provider| provider.keyhost_address.is_some())
 }
 
-/// What `keyhost init` covers, with the options and the working directory of this command.
-fn coverage(global: &Global) -> Coverage {
+/// The directory whose modules `keyhost init` covers.
+pub(super) fn covered_directory(global: &Global) -> PathBuf {
     let config = own_config(global);
-    let is_named = global.named_config().is_some();
-    let beside = Coverage::search(files::parent(&config), &config, is_named);
+    let beside = files::parent(&config);
+    if global.named_config().is_none() {
+        return beside.to_owned();
+    }
 
     // A named file may be kept apart from its modules, such as in `keys/`.
-    let has_module = beside.modules.keys().any(|path| {
+    let is_named = true;
+    let found = Coverage::search(beside, &config, is_named);
+    let has_module = found.modules.keys().any(|path| {
         Outline::read(path, &Inputs::default()).is_module || unit::is_terragrunt_unit(path)
     });
-    if is_named && !has_module && beside.stacks.is_empty() {
-        return Coverage::search(Path::new("."), &config, is_named);
+    if has_module || !found.stacks.is_empty() {
+        beside.to_owned()
+    } else {
+        ".".into()
     }
-    beside
+}
+
+/// What `keyhost init` covers, with the options and the working directory of this command.
+fn coverage(global: &Global) -> Coverage {
+    let is_named = global.named_config().is_some();
+    Coverage::search(&covered_directory(global), &own_config(global), is_named)
 }
 
 /// Writes the guards of everything that `init` covers. `used_config` has the key for the directory
@@ -164,10 +175,7 @@ pub(crate) fn describe(global: &Global, found: &[Unguarded], modules: &[PathBuf]
     if !found.is_empty() {
         for module in coverage(global).modules.keys() {
             if found.remove(&Unguarded::Module(canonical(module))) {
-                names.push(match module.strip_prefix(".").unwrap_or(module) {
-                    here if here.as_os_str().is_empty() => "the working directory".to_owned(),
-                    there => files::shown(there),
-                });
+                names.push(super::module_name(module));
             }
         }
     }

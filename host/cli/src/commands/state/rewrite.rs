@@ -127,8 +127,8 @@ fn check_key(
         .check_state_file(states, file, is_named, metadata)
 }
 
-/// Refuses to encrypt a file directly in `.terraform`, and warns before `output` is replaced with a
-/// file that the user cannot decrypt.
+/// Refuses to encrypt a file directly in `.terraform`, or to replace the only copy with a file
+/// that the user cannot decrypt.
 fn check_encryption(
     targets: &Targets<'_>,
     input: &Path,
@@ -143,16 +143,23 @@ fn check_encryption(
         )
     );
 
-    if let Some(replaced) = output
-        && replaced.is_file()
-        && let Some(reason) = targets.encrypt_only_reason(kind)
-    {
-        let name = files::shown(replaced);
-        stderr::warning(&message!(
-            "replacing {name} with a file that you cannot decrypt",
-            cause = Message::parse(&reason)
-        ));
-    }
+    let replaces_input = output.is_some_and(|output| files::is_same_file(input, output));
+    let Some(reason) = targets.encrypt_only_reason(kind).filter(|_| replaces_input) else {
+        return Ok(());
+    };
+
+    let question = format!(
+        "Replace {} with a file that you cannot decrypt?",
+        files::shown(input)
+    );
+    ensure!(
+        stderr::is_interactive() && stderr::confirm(&question)?,
+        message!(
+            "you could not decrypt the result, and it would be the only copy",
+            cause = Message::parse(&reason).without_help(),
+            help = "write another file with --output, and keep this one until someone has decrypted that"
+        )
+    );
     Ok(())
 }
 
@@ -165,8 +172,7 @@ fn rewrite_file(
     let in_place = destination.in_place;
     let output = destination.output.as_deref();
 
-    // If `--output` is the input file, lock it and replace it. If the two paths are different hard
-    // links to that file, only the output path gets the new contents.
+    // If `--output` is the input file, lock it and replace it.
     let same = output.filter(|output| files::is_same_file(path, output));
     if same.is_some() || in_place && !files::is_standard_stream(path) {
         return replace(same.unwrap_or(path), in_place, change)
@@ -190,8 +196,7 @@ fn access(sealed: &Sealed) -> Access {
     }
 }
 
-/// Locks the input file and replaces it. With `--in-place`, the file keeps its permissions. If
-/// `--output` names it, it gets the permissions from [`access`].
+/// Locks the input file and replaces it.
 fn replace(
     path: &Path,
     in_place: bool,
@@ -204,23 +209,8 @@ fn replace(
     }
 
     let content = |writer: &mut dyn Write| sealed.write(writer);
-    let name = files::name(path);
-    if in_place && matches!(sealed, Sealed::Unencrypted(_)) {
-        files::warn(path, &original.replace_with_plaintext(&content)?);
-        if original.is_readable_by_others() {
-            stderr::warning(&message!(
-                "{name} is unencrypted and readable by other users"
-            ));
-        }
-    } else {
-        files::warn(path, &original.replace(&content, access(&sealed))?);
-    }
-
-    if in_place && original.has_hard_links() {
-        stderr::warning(&message!(
-            "{name} has other hard links, which keep the old contents"
-        ));
-    }
+    original.refuse_hard_links()?;
+    files::warn(path, &original.replace(&content, access(&sealed))?);
     Ok(outcome)
 }
 

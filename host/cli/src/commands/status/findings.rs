@@ -8,16 +8,18 @@
 //! Removing a member starts a new one. Former members know the earlier ones, which are accepted
 //! until `keyhost team retire` makes them *retired*.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use anyhow::bail;
 use keyhost::team::{Exposures, recovery_advice};
 use keyhost::tofu;
+use keyhost::tofu::diagnosis::Finding;
 use keyhost::tofu::guard::Unguarded;
+use keyhost::tofu::leftovers::Leftovers;
 use keyhost_secrets::message::{Message, message};
 
-use crate::advice::Advice;
+use crate::advice::{self, Advice};
 use crate::cli::{Global, Status};
 use crate::commands::init::guard;
 use crate::key_versions::KeyVersions;
@@ -48,6 +50,8 @@ pub(super) struct Findings {
     modules: Vec<PathBuf>,
     unguarded: Vec<Unguarded>,
 
+    /// The unusable lists of states, and the unencrypted files beside the states.
+    other_problems: BTreeSet<Message>,
     has_state: bool,
     /// The number of states that pass a recovery drill, but lack the current generation. They do
     /// not count as `outdated`.
@@ -61,6 +65,7 @@ impl Findings {
         self.modules.push(place.directory.to_owned());
         self.has_state |= status.exists;
         self.unguarded.extend(status.unguarded.clone());
+        self.other_problems.extend(status.list_problem.clone());
         if let Some(team) = &status.team {
             self.key_versions.add(&team.member_versions, advice);
             if !team.accepted.is_empty() {
@@ -81,6 +86,14 @@ impl Findings {
         } else if status.needs_rekey() {
             self.outdated.add(place, status);
         }
+    }
+
+    pub(super) fn add_leftovers(&mut self, found: Leftovers) {
+        let advice = advice::current().among_commands(found.backups.len());
+        for file in found.backups.into_iter().map(Finding::UnencryptedBackup) {
+            self.other_problems.insert(advice.clone().describe(&file));
+        }
+        self.other_problems.extend(found.omissions);
     }
 
     pub(super) fn add_exposure(
@@ -143,7 +156,8 @@ impl Findings {
             stderr::help(advice);
         }
 
-        let problems = guard::describe(global, &self.unguarded, &self.modules);
+        let mut problems = guard::describe(global, &self.unguarded, &self.modules);
+        problems.extend(self.other_problems.iter().cloned());
         if command.check {
             return guard::fail_with(problems);
         }

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 use keyhost::team::{Cleanup, Retirement, TeamKey};
 use keyhost::tofu::Migration;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::message;
 
 use super::editable::Editable;
 use super::warn_and_list_changes;
@@ -54,13 +54,11 @@ pub(super) fn run(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> a
         modules::note_skipped(&entry);
         let advice = shared_advice.clone().about(&entry.directory, None);
         let complete = |line: &str| advice.complete(line);
-        if let Some(warning) = retirement.examine(&mut inventory, entry, complete) {
-            stderr::warning(&Message::parse(&warning));
-        }
+        retirement.examine(&mut inventory, entry, complete);
         modules::check_interrupt()?;
     }
     // Find state files that belong to no module, such as one from `tofu apply -state=FILE`.
-    retirement.examine_files(&inventory, &directories);
+    retirement.examine_files(&inventory, &directories, command.revoked);
 
     // This fails if there is any such reason. Nothing has been changed so far.
     let states = modules::count(retirement.check()?);
@@ -102,25 +100,28 @@ fn examined_directories(
     command: &TeamRetire,
 ) -> anyhow::Result<Vec<PathBuf>> {
     let is_found = global.named_config().is_none();
-    if !command.directories.is_empty() {
-        if is_found {
-            let message = message!(
-                "`retire` examines the whole repository, unless --config names the configuration",
-                help = "leave out the directories"
-            );
-            return Err(UsageError::new(message).into());
-        }
+    if !is_found && !command.directories.is_empty() {
         return Ok(command.directories.clone());
     }
 
     let top = Retirement::repository(config, is_found);
+    let mut others = command.directories.clone();
+    others.retain(|directory| Retirement::is_in_other_repository(directory, &top));
+    if others.is_empty() && !command.directories.is_empty() {
+        let message = message!(
+            "`retire` examines the whole repository, unless --config names the configuration",
+            help = "leave out the directories"
+        );
+        return Err(UsageError::new(message).into());
+    }
+
     if !Retirement::is_in_repository(&top) {
         stderr::note(&format!(
             "note: outside a Git repository, only the modules below {} are examined",
             files::shown(&top)
         ));
     }
-    Ok(vec![top])
+    Ok([vec![top], others].concat())
 }
 
 fn describe_retirement(cleanup: &Cleanup, config: &str) -> String {

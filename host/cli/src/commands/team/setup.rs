@@ -17,8 +17,9 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::ensure;
-use keyhost::team::{NewMember, Setup, TeamKey, consequences};
+use anyhow::{bail, ensure};
+use keyhost::KeyProviders;
+use keyhost::team::{NewMember, Setup, TeamKey, consequences, passphrases};
 use keyhost::tofu::{find_root_modules, guard::own_method};
 use keyhost_config::Config;
 use keyhost_config::inputs::Inputs;
@@ -36,7 +37,7 @@ use crate::cli::team::{Team, TeamInit};
 use crate::cli::{Global, Search};
 use crate::commands::init::gitignore::report_ignored;
 use crate::commands::init::unsearched::unsearched_parent;
-use crate::commands::init::{guard, next_steps, own_config};
+use crate::commands::init::{guard, lists, next_steps, own_config, protect};
 use crate::{advice, files, stderr};
 
 const TEMPLATE: &str = include_str!("../init/team.hcl");
@@ -117,7 +118,7 @@ fn configure_directory(
     }
 
     // `own` has a key by this point, so it is also the configuration that applies here.
-    report += &guard::install_all(global, Some(own), &command.guards)?;
+    protect(global, Some(own), &command.guards, &mut report)?;
     // `--migrate-from parent` can use only a parent that keyhost's search finds.
     if let Some(parent) = inherited.map(files::shown) {
         report += &format!(
@@ -142,7 +143,7 @@ fn create_configured(
     let mut report = create(key, keys)?;
     let own = own_config(global);
     let used = own.exists().then_some(own.as_path());
-    report += &guard::install_all(global, used, &command.guards)?;
+    protect(global, used, &command.guards, &mut report)?;
     if may_be_lost {
         report += "\nTo re-encrypt states whose key file is lost, pass a recovery key or the private key of a member of that file:\n  keyhost rekey --recovery-identity FILE\n";
     }
@@ -158,7 +159,8 @@ fn extend_config(global: &Global, path: &Path, keys: &NewKeys) -> anyhow::Result
         !config.has_target(&TargetName::State),
         message!(
             "{name} already has a key",
-            help = "run `keyhost team convert`"
+            help = "run `keyhost team convert`",
+            help = "if that key is unavailable, move {name} aside, repeat this command, and run `keyhost rekey --recovery-identity FILE`"
         )
     );
 
@@ -188,7 +190,11 @@ fn write_config(global: &Global, path: &Path, keys: &NewKeys) -> anyhow::Result<
 }
 
 /// Replaces the key with a team key, whose members are the old key's readers and the `arguments`.
-pub(super) fn convert(global: &Global, arguments: &[PathBuf]) -> anyhow::Result<()> {
+pub(super) fn convert(
+    global: &Global,
+    arguments: &[PathBuf],
+    recovery: &[PathBuf],
+) -> anyhow::Result<()> {
     let config = global.load_config_without_state()?;
     let path = global.config_path();
     let providers = providers(global, &config);
@@ -227,13 +233,14 @@ pub(super) fn convert(global: &Global, arguments: &[PathBuf]) -> anyhow::Result<
 
     let keys = NewKeys {
         members: setup.members,
-        recovery: Vec::new(),
+        recovery: members(recovery)?,
     };
     let mut report = create_for(global, &path, &setup.text, &keys)?;
     file.replace(&with_team_comment(&setup.text))?;
 
     report += &format!("changed {name}, where {fallback} is now the fallback: commit it\n");
     report += &report_ignored(&path);
+    lists::update(global, files::parent(&path), &mut report)?;
     report += &report_own_blocks(files::parent(&path));
     for note in consequences(&path) {
         report += &format!("{note}\n");
@@ -244,8 +251,26 @@ Once that is merged, move the states to the team key:
 Until you then remove the fallback, it still accepts states from outside the team:
   keyhost team retire --remove-fallbacks
 ";
+    report += &passphrase_steps(&providers, &keys.members);
     // The suggested `rekey` must cover every state that this configuration encrypts.
     files::print(advice::current().covering(&path, None).complete(&report))
+}
+
+/// The steps that end the access of the old passphrases, which have become members.
+fn passphrase_steps(providers: &KeyProviders<'_>, members: &[NewMember]) -> String {
+    let passphrases = passphrases(providers, members);
+    if passphrases.is_empty() {
+        return String::new();
+    }
+
+    let mut steps = String::from(
+        "The old passphrase is a member, so whoever knows it can still decrypt. To end that:\n",
+    );
+    if passphrases.len() == members.len() {
+        steps += "  keyhost team add MEMBER\n";
+    }
+    steps += &format!("  keyhost team remove {}\n", passphrases.join(" "));
+    steps + "That command prints the last steps: a commit, a second rekey and a retirement.\n"
 }
 
 /// Replaces the second sentence of the comment that `init` writes, which says who can decrypt.
@@ -317,14 +342,11 @@ fn create_for(global: &Global, path: &Path, text: &str, keys: &NewKeys) -> anyho
 
 /// Creates the key file, or keeps an existing one with the same keys. Returns a report.
 fn create(key: &TeamKey<'_>, keys: &NewKeys) -> anyhow::Result<String> {
-    // `copy_warning` finds an existing file that shares a secret with another, as after copying an
-    // environment's directory. A new file gets a new secret, so it can expose no other's.
-    if let Some(warning) = key.copy_warning() {
-        for exposure in key.exposed_files()? {
-            stderr::warning(&exposure);
-        }
-        stderr::warning(&warning);
+    // After copying an environment's directory, each team could decrypt the other's states.
+    if let Some(shared) = key.shared_secret() {
+        bail!(shared);
     }
+
     let outcome = key.create(&keys.members, &keys.recovery)?;
 
     let file = files::shown(key.path());
@@ -333,9 +355,12 @@ fn create(key: &TeamKey<'_>, keys: &NewKeys) -> anyhow::Result<String> {
     } else {
         "wrote"
     };
-    let ignored = report_ignored(key.path());
+    let mut notes = report_ignored(key.path());
+    if !outcome.changes.is_empty() {
+        notes += &lists::written(&key.list_path());
+    }
     Ok(format!(
-        "{}{verb} {file}: commit it\n{ignored}",
+        "{}{verb} {file}: commit it\n{notes}",
         warn_and_list_changes(key, &outcome)
     ))
 }

@@ -12,8 +12,6 @@ use keyhost_secrets::message::{Explain, Message, message};
 pub enum Warning {
     /// The directory could not be synced.
     NotDurable(io::Error),
-    /// The old mode could not be restored.
-    ModeChanged(io::Error),
     /// A process that had the old file open will fail to read it.
     WriterStopped,
     /// A process has the old file open, and nothing keeps it from writing there.
@@ -31,7 +29,6 @@ impl Explain for Warning {
                     "was written but not synced, so a power failure could undo the change: {error}"
                 )
             }
-            Self::ModeChanged(error) => message!("now has mode 600: {error}"),
             Self::WriterStopped => message!(
                 "was open in another process",
                 help =

@@ -5,6 +5,7 @@ use std::iter;
 use std::sync::Arc;
 
 use keyhost_native::Prompter;
+use keyhost_secrets::message::Message;
 use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 
@@ -57,6 +58,14 @@ impl Contents {
         self.generations
             .iter()
             .position(|generation| generation.reference == *reference)
+    }
+
+    /// Says that some data needs this key file, whose name is `file`.
+    pub(crate) fn name_as_owner(&self, file: &str) -> Message {
+        let members = super::member::list_members(&self.members);
+        Message::new(format!(
+            "it has the key of {file}, whose members are: {members}"
+        ))
     }
 
     pub(crate) fn has(&self, reference: &GenerationRef) -> bool {

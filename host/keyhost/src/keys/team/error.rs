@@ -58,6 +58,8 @@ pub enum TeamError {
         file: String,
         /// Why each attempt to unlock the file failed.
         reasons: Vec<String>,
+        /// The members' names, which are not authenticated.
+        members: String,
         /// Whether the user is known to have a member's key, which could not be used.
         is_member: bool,
         /// Whether one of the user's private keys could not be tried.
@@ -161,13 +163,20 @@ impl Explain for TeamError {
             Self::Locked {
                 file,
                 causes,
+                members,
                 is_member,
                 has_unusable_key,
                 is_foreign,
                 key,
                 ..
             } => for_key(
-                locked(file, causes, *is_member || *has_unusable_key, *is_foreign),
+                locked(
+                    file,
+                    members,
+                    causes,
+                    *is_member || *has_unusable_key,
+                    *is_foreign,
+                ),
                 key.as_deref(),
             ),
             Self::NewerGeneration {
@@ -328,16 +337,26 @@ fn is_outsider(causes: &[Message], may_be_member: bool) -> bool {
     !may_be_member && !causes.iter().any(terminal::was_needed)
 }
 
-fn locked(file: &str, causes: &[Message], may_be_member: bool, is_foreign: bool) -> Message {
+fn locked(
+    file: &str,
+    members: &str,
+    causes: &[Message],
+    may_be_member: bool,
+    is_foreign: bool,
+) -> Message {
     let summary = message!("cannot unlock {file} as any of its members");
     if !is_outsider(causes, may_be_member) {
         return summary.causes(causes);
     }
 
     let join = if is_foreign {
-        "have that team add your public key, then update your copy of its key file"
+        format!(
+            "have that team ({members}) add your public key, then update your copy of its key file"
+        )
     } else {
-        "to become a member, have one run `keyhost team add` with your public key; if you were added recently, merge the default branch"
+        format!(
+            "to become a member, have one ({members}) run `keyhost team add` with your public key; if you were added recently, merge the default branch"
+        )
     };
     // The user's own keys are the first cause. A newcomer does not need a CI job's passphrase.
     let mut message = summary.causes(causes.first());

@@ -195,6 +195,19 @@ impl fmt::Display for NamedKey {
     }
 }
 
+/// Names members in a message. A person with several keys appears once.
+pub(crate) fn list_members<'a>(members: impl IntoIterator<Item = &'a Member>) -> String {
+    const MAXIMUM_NAMES: usize = 8;
+
+    let names = members.into_iter().map(|member| member.holder.name());
+    let mut names = Vec::from_iter(BTreeSet::from_iter(names));
+    if names.len() > MAXIMUM_NAMES {
+        let others = names.split_off(MAXIMUM_NAMES - 1).len();
+        names.push(format!("and {others} more"));
+    }
+    names.join(", ")
+}
+
 pub(crate) fn is_name_character(character: char) -> bool {
     character.is_alphanumeric() || "@._+-".contains(character)
 }

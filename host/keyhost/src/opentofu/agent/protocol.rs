@@ -504,7 +504,7 @@ impl Callback {
         Ok([
             "external".to_owned(),
             CALL_OPTION.to_owned(),
-            serde_json::to_string(self).map_err(plain_failure)?,
+            to_ascii(&serde_json::to_string(self).map_err(plain_failure)?),
         ])
     }
 
@@ -512,4 +512,17 @@ impl Callback {
     pub fn uses_lookup(&self) -> bool {
         self.call.lookup
     }
+}
+
+/// Escapes the other characters of a JSON text. `tofu` would convert them to Unicode NFC, and a path
+/// would then name another file.
+fn to_ascii(json: &str) -> String {
+    let mut escaped = String::new();
+    for unit in json.encode_utf16() {
+        match u8::try_from(unit) {
+            Ok(byte) if byte.is_ascii() => escaped.push(byte.into()),
+            _ => escaped += &format!("\\u{unit:04x}"),
+        }
+    }
+    escaped
 }

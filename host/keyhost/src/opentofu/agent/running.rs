@@ -23,7 +23,7 @@ use crate::opentofu::state_resolution::ancestors::Process;
 use crate::opentofu::state_resolution::caller::Caller;
 use crate::opentofu::state_resolution::loader::Loaded;
 use crate::opentofu::state_resolution::lookup::Lookup;
-use crate::opentofu::state_resolution::resolver::{Unit, state_metadata};
+use crate::opentofu::state_resolution::resolver::Unit;
 
 /// The `tofu` processes that write, and have not ended.
 #[derive(Default)]
@@ -60,24 +60,14 @@ impl Running {
 pub(crate) struct Run {
     pub(crate) lookup: Lookup,
     pub(crate) unit: Unit,
-    /// For a write without a lock, the metadata that the local state had when `tofu` started.
-    pub(crate) first_metadata: Option<StoredMetadata>,
     session: Arc<Session>,
     /// The keys that `tofu` has received, by the text of its request.
     responses: Mutex<BTreeMap<String, Response>>,
 }
 
 impl Run {
-    pub(crate) fn new(lookup: Lookup, unit: Unit, session: Arc<Session>, caller: &Caller) -> Self {
-        let command = &caller.command;
-        let first_metadata = if command.writes_without_lock() {
-            state_metadata(&unit, command)
-        } else {
-            None
-        };
-
+    pub(crate) fn new(lookup: Lookup, unit: Unit, session: Arc<Session>) -> Self {
         Self {
-            first_metadata,
             lookup,
             unit,
             session,

@@ -39,8 +39,7 @@ pub(crate) fn check_key_file_unchanged(
     address: &Address,
     command: &CommandLine,
 ) -> Result<()> {
-    // With `-lock=false`, `tofu` does not wait, and reads a local state again after its changes.
-    if !command.stores_data() || command.writes_without_lock() {
+    if !command.stores_data() {
         return Ok(());
     }
     let Some(address) = providers.blocks.team_behind(address) else {

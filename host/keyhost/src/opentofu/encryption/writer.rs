@@ -166,7 +166,7 @@ impl<'a> Writer<'a> {
 }
 
 /// The keys that the agent tries when it decrypts.
-fn decryption_keys(encryption: &Encryption) -> DecryptionKeys {
+pub(crate) fn decryption_keys(encryption: &Encryption) -> DecryptionKeys {
     match encryption.migration.method() {
         _ if encryption.is_drill => DecryptionKeys::Recovery,
         Some(OtherMethod::Parent) => DecryptionKeys::WithParents,

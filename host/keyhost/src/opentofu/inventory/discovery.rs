@@ -17,8 +17,9 @@ use std::path::{Component, Path, PathBuf};
 use keyhost_config::backend::BackendBlock;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::lookup::{FILE_NAME, relative};
-use keyhost_config::module::guard_files;
+use keyhost_config::module::{GUARD_FILES, guard_files};
 use keyhost_config::outline::Outline;
+use keyhost_config::paths::{as_stored, composed};
 use keyhost_config::states::States;
 
 use super::backend_files;
@@ -29,7 +30,7 @@ use crate::opentofu::state_resolution::backend::{Backend, STATE_FILE};
 use crate::opentofu::state_resolution::download::to_logical_path;
 use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::lookup::{Declared, Lookup};
-use crate::opentofu::state_resolution::tree::Listing;
+use crate::opentofu::state_resolution::tree::{Listing, Tree};
 use crate::opentofu::state_resolution::unreadable::Unreadable;
 use crate::paths::{canonical, directory_of};
 
@@ -123,16 +124,35 @@ impl Candidate {
     pub(crate) fn is_in_use(&self, environment: &Environment) -> bool {
         let local = Backend::implicit(&self.source);
         let data = environment.data_directory(&self.source);
+        // An absolute `TF_DATA_DIR` is the same for a root module and its child modules.
+        let is_own_data = environment.data_directory("".as_ref()).is_relative()
+            || canonical(&data).starts_with(&self.source);
+        let is_initialized = || {
+            Backend::saved(&self.source, &data).is_some()
+                || Unreadable::at(data.join(STATE_FILE)).is_some()
+        };
         !self.declared.locations.is_empty()
             || local.local_workspaces().len() > 1
             || local.has_local_state("default")
-            || Backend::saved(&self.source, &data).is_some()
-            || Unreadable::at(data.join(STATE_FILE)).is_some()
+            || is_own_data && is_initialized()
     }
 
-    /// Whether the module is set up to encrypt a state, which only a root module can have.
+    /// The directories in which `tofu init` has run for this Terragrunt unit.
+    pub(crate) fn initialized_copies(&self, environment: &Environment) -> Vec<PathBuf> {
+        let cache = Tree::read(&self.source.join(".terragrunt-cache"));
+        let copies = cache.listings.into_iter().map(|listing| listing.path);
+        copies
+            .chain([self.source.clone()])
+            .filter(|path| Backend::saved(path, &environment.data_directory(path)).is_some())
+            .collect()
+    }
+
+    /// Whether the module is set up to encrypt a state, which only a root module can have. `init`
+    /// guards every module that might become one, so only the guard of an earlier release counts.
     pub(crate) fn encrypts_state(&self) -> bool {
-        !guard_files(&self.source).is_empty()
+        guard_files(&self.source)
+            .iter()
+            .any(|file| !file.ends_with(GUARD_FILES[0]))
             || Outline::read(&self.source, &Inputs::default())
                 .state_provider
                 .is_some_and(|provider| provider.keyhost_address.is_some())
@@ -347,7 +367,8 @@ impl Search<'_> {
 
         for config in &self.configs {
             for module in States::read(config).unwrap_or_default().modules {
-                let source = directory_of(config).join(&module.directory);
+                let base = directory_of(config);
+                let source = base.join(as_stored(&base, &composed(&module.directory)));
                 let Ok(below) = source.strip_prefix(&self.top) else {
                     continue;
                 };

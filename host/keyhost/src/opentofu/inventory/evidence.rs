@@ -90,7 +90,7 @@ impl Evidence<'_> {
         first: &Declaration,
         saved: Option<&Backend>,
     ) -> Result<(Vec<Location>, Vec<Gap>)> {
-        let mut locations = self.evaluate_declarations()?;
+        let mut locations = self.evaluate_declarations(saved)?;
         let unmatched = self.match_saved(&mut locations, saved);
         if let Some(saved) = unmatched {
             locations.push(self.saved_location(saved)?);
@@ -104,10 +104,19 @@ impl Evidence<'_> {
         Ok((locations, gaps))
     }
 
-    fn evaluate_declarations(&self) -> Result<Vec<Location>> {
+    fn evaluate_declarations(&self, saved: Option<&Backend>) -> Result<Vec<Location>> {
         let module = &self.module;
         let mut locations = Vec::new();
         for declaration in &self.declared.locations {
+            if let Some(saved) = saved.filter(|saved| self.accepts_saved(declaration, saved)) {
+                locations.push(Location {
+                    workspaces: declaration.workspaces.clone(),
+                    is_declared: true,
+                    ..self.saved_location(saved)?
+                });
+                continue;
+            }
+
             let (backend, _) = module
                 .backend(declaration)
                 .map_err(|error| self.declaration_error(declaration, error))?;
@@ -121,6 +130,25 @@ impl Evidence<'_> {
             });
         }
         Ok(locations)
+    }
+
+    /// `module "app" {}` stands for the initialized location if the module's files name none. A CI
+    /// job may get its backend settings from secrets, which cannot be declared.
+    fn accepts_saved(&self, declaration: &Declaration, saved: &Backend) -> bool {
+        let is_empty = declaration.backend.is_none()
+            && declaration.backend_config.is_empty()
+            && declaration.var_files.is_empty();
+
+        is_empty
+            && match self.module.backend(declaration) {
+                Ok((own, _)) => {
+                    own.missing.is_some()
+                        && !own.is_completed_by(self.environment)
+                        && !own.is_at(saved, self.environment)
+                        && own.agrees_with(saved)
+                }
+                Err(_) => self.has_backend_variables(),
+            }
     }
 
     /// Whether a `NAME=VALUE` puts a `*` into the location, where the user may mistake it for a

@@ -19,6 +19,7 @@ use std::mem;
 use std::path::{Path, PathBuf};
 
 use keyhost_config::module_values::VariableRoles;
+use keyhost_secrets::message::Message;
 
 use super::discovery::{Candidate, Found, search};
 use super::locate::{self, Located};
@@ -322,7 +323,7 @@ impl Inventory<'_> {
             match self.resolve(&location) {
                 Ok(unit) => {
                     for warning in unit.loaded.config.warnings() {
-                        self.servers[server].agent().warn_once(warning);
+                        self.servers[server].agent().warn(&Message::parse(warning));
                     }
                     verdicts.push(Verdict::Covered(Box::new(location)));
                 }

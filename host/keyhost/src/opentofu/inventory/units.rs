@@ -39,7 +39,12 @@ impl Unit<'_> {
     fn evaluate(&self, outputs: &Outputs) -> Result<Evaluated> {
         let candidate = self.candidate;
         let terragrunt = self.candidate.terragrunt(&self.runner);
-        let is_own_unit = candidate.listing.is_module() || !candidate.declared.locations.is_empty();
+        let is_own_unit = candidate.listing.is_module()
+            || !candidate.declared.locations.is_empty()
+            || self.has_units_below
+                && !candidate
+                    .initialized_copies(self.runner.agent().environment())
+                    .is_empty();
         if self.has_units_below && !is_own_unit && terragrunt.is_included()? {
             return Ok(Evaluated::Skipped(Skipped::Included));
         }

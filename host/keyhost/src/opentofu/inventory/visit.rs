@@ -243,6 +243,9 @@ impl<'a, T: Send> Visit<'a, T> {
             if self.workspace.is_none() {
                 gap = module.wildcard_gap(&workspaces).or(gap);
             }
+            if gap.is_none() {
+                module.rekey_progress.get_mut().remaining = workspaces.iter().cloned().collect();
+            }
             workspaces.retain(|name| self.is_selected(&module.runner, &module.location.site, name));
 
             // The check of a new key must know whether the command also covers other states, which

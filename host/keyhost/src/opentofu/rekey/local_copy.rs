@@ -94,22 +94,19 @@ impl<'m, 'a> LocalCopy<'m, 'a> {
 
         let content =
             |writer: &mut dyn Write| io::copy(&mut File::open(&self.path)?, writer).map(drop);
-        let replaced = if is_plaintext {
-            original.replace_with_plaintext(&content)
+        let access = if is_plaintext {
+            Access::OwnerOnly
         } else {
-            original.replace(&content, Access::Kept(0o600))
+            Access::Kept(0o600)
         };
-        let warnings =
-            replaced.map_err(|error| failed("failed to replace the state", name, &error))?;
+        let warnings = original
+            .refuse_hard_links()
+            .and_then(|()| original.replace(&content, access))
+            .map_err(|error| failed("failed to replace the state", name, &error))?;
 
         let agent = self.source.runner.agent();
         for warning in warnings {
             agent.warn(&message!("{name} ", then = warning));
-        }
-        if original.has_hard_links() {
-            agent.warn_once(&format!(
-                "{name} has other hard links, which keep the old contents"
-            ));
         }
         Ok(())
     }

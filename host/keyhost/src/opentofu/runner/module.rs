@@ -36,6 +36,7 @@ use super::variables::Variables;
 use super::{Launch, Runner};
 use crate::error::{Error, Result, TofuError, UnitError};
 use crate::keys::migration::{Migration, OtherMethod};
+use crate::keys::team::metadata::GenerationRef;
 use crate::opentofu::agent::journal::Refusals;
 use crate::opentofu::agent::protocol::Expected;
 use crate::opentofu::encryption::{Access, Encryption, Scope};
@@ -43,6 +44,7 @@ use crate::opentofu::state_resolution::backend::Backend;
 use crate::opentofu::state_resolution::neighbour;
 use crate::opentofu::state_resolution::resolver::Unit;
 use crate::opentofu::state_resolution::site::Location;
+use crate::opentofu::state_resolution::state_list::Destination;
 use crate::paths::module_name;
 
 pub(crate) use first_read::InitKeys;
@@ -60,6 +62,7 @@ pub struct Module<'a> {
     pub(crate) launch: Launch,
     pub(crate) lock_timeout: Duration,
     pub(crate) coverage: Coverage,
+    pub(crate) rekey_progress: Mutex<RekeyProgress>,
     /// `None` if `tofu` runs in the module itself.
     pub(super) scratch: Option<Scratch>,
     /// Empty unless `tofu` reads the real module's files.
@@ -86,6 +89,16 @@ impl Coverage {
     pub(crate) fn is_single_state(self) -> bool {
         !self.has_other_locations && !self.has_other_workspaces
     }
+}
+
+/// How far `rekey` has got with a location.
+#[derive(Default)]
+pub(crate) struct RekeyProgress {
+    /// The workspaces that are not finished. Empty from the start if some may be unknown.
+    pub(crate) remaining: BTreeSet<String>,
+    /// The generations of team keys that the finished states had, and have now.
+    pub(crate) before: Vec<GenerationRef>,
+    pub(crate) after: Vec<GenerationRef>,
 }
 
 impl<'a> Module<'a> {
@@ -174,6 +187,7 @@ impl<'a> Module<'a> {
             unconfirmed: None,
             empty: Mutex::default(),
             first_read: Mutex::default(),
+            rekey_progress: Mutex::default(),
             lock_timeout: Duration::from_secs(60),
             coverage: Coverage::default(),
             runner,
@@ -208,6 +222,7 @@ impl<'a> Module<'a> {
             unconfirmed: None,
             empty: Mutex::default(),
             first_read: Mutex::default(),
+            rekey_progress: Mutex::default(),
         };
         module.register();
 
@@ -310,6 +325,10 @@ impl<'a> Module<'a> {
     /// The local backups and copies of states that are not encrypted.
     pub fn unencrypted_backups(&self) -> Vec<PathBuf> {
         self.location.site.unencrypted_backups()
+    }
+
+    pub(crate) fn destination(&self) -> Destination {
+        Destination::new(&self.location.site, &self.launch.environment)
     }
 
     pub(crate) fn unit(&self, workspace: &str) -> Result<Unit> {

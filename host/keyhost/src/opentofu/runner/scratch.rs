@@ -11,6 +11,7 @@ use std::process::Command;
 use std::{fs, io};
 
 use keyhost_config::module::is_module_file;
+use keyhost_config::paths::composed;
 use keyhost_config::template;
 use keyhost_secrets::file;
 use parking_lot::Mutex;
@@ -50,22 +51,52 @@ pub(crate) struct Scratch {
 
 impl Scratch {
     pub(crate) fn new(site: &Site) -> Result<Self> {
-        let Backend { kind, settings, .. } = &site.backend;
+        let scratch = Self::with_files(&site.working)?;
+        let mut backend = site.backend.clone();
+        if backend.is_local() {
+            for (name, path) in &mut backend.settings {
+                scratch
+                    .link_if_decomposed(name, path)
+                    .map_err(TofuError::temporary)?;
+            }
+        }
+
         // `tofu` treats strings in a JSON module as templates, so they have to be escaped.
-        let settings = template::escape_value(&Value::Object(settings.clone()));
-        let text =
-            Zeroizing::new(json!({ "terraform": { "backend": { kind: settings } } }).to_string());
-        Self::with_code(&site.working, &text)
+        let settings = template::escape_value(&Value::Object(backend.settings));
+        let code = json!({ "terraform": { "backend": { backend.kind: settings } } });
+        scratch.with_code(&Zeroizing::new(code.to_string()))
+    }
+
+    /// `tofu` would convert the path in the setting `name` to Unicode NFC, and miss a directory
+    /// whose name is in NFD. So this leads it there through a link.
+    fn link_if_decomposed(&self, name: &str, value: &mut Value) -> io::Result<()> {
+        let path = PathBuf::from(value.as_str().unwrap_or_default());
+        if composed(&path) == path {
+            return Ok(());
+        }
+
+        let existing = path.ancestors().skip(1).find(|parent| parent.exists());
+        let existing = existing.unwrap_or(&path);
+        let link = self.directory.path().join(format!("link-{name}"));
+        symlink(existing, &link)?;
+
+        let rest = path.strip_prefix(existing).unwrap_or(&path);
+        *value = link.join(rest).to_string_lossy().into();
+        Ok(())
     }
 
     /// A module that keeps its states in its own directory, and needs no `tofu init`.
     pub(super) fn without_backend(real: &Path) -> Result<Self> {
-        Self::with_code(real, "{}")
+        Self::with_files(real)?.with_code("{}")
     }
 
-    fn with_code(real: &Path, code: &str) -> Result<Self> {
+    fn with_code(self, code: &str) -> Result<Self> {
+        fs::write(self.module.join(BACKEND_FILE), code).map_err(TofuError::temporary)?;
+        Ok(self)
+    }
+
+    fn with_files(real: &Path) -> Result<Self> {
         let scratch = Self::create(Path::new("module"), false).map_err(TofuError::temporary)?;
-        fs::write(scratch.module.join(BACKEND_FILE), code).map_err(TofuError::temporary)?;
 
         // Link the module's other files into the scratch module, because a backend can name files
         // in ways that keyhost does not recognize, such as in a connection string.

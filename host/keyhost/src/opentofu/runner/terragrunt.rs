@@ -44,9 +44,10 @@ const INIT_REQUIRED: &str = ".terragrunt-init-required";
 
 /// Terragrunt's environment variables, without their `TG_` or `TERRAGRUNT_` prefix, that keyhost
 /// removes.
-const IGNORED_SETTINGS: [&str; 10] = [
+const IGNORED_SETTINGS: [&str; 12] = [
     // These would select other units.
     "ALL",
+    "CONFIG",
     "FILTER",
     "FILTER_AFFECTED",
     "FILTERS_FILE",
@@ -57,6 +58,8 @@ const IGNORED_SETTINGS: [&str; 10] = [
     "NO_AUTO_INIT",
     // This would start a provider cache, although keyhost installs no providers.
     "PROVIDER_CACHE",
+    // This would make `render` write a file in place of its output.
+    "RENDER_WRITE",
     // This would change the backend.
     "BACKEND_BOOTSTRAP",
 ];

@@ -7,26 +7,27 @@
 //! A local state is cheap to check, so each one that the command wrote is read. A remote state
 //! takes a run of `tofu`, so it is read only with some evidence that the command used its module.
 //!
-//! An unencrypted state is an error if the command is `tofu` itself, or if the module has a *guard
-//! file*, which shows that it is meant to use keyhost. Any other module may be left to
-//! Terraform on purpose, and only causes a warning.
+//! `exec` fails for such a state in any module that a configuration covers, and also if it cannot
+//! examine one that the command may have written.
 
 use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
-use std::iter;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
+use keyhost_config::inputs::Inputs;
 use keyhost_config::module::guard_files;
+use keyhost_config::outline::Outline;
 use keyhost_config::{lookup, workspace};
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::file;
-use keyhost_secrets::message::{Explain, Message, message, shell_word};
+use keyhost_secrets::message::{Explain, Message, message};
 use serde_json::Value;
 
 use super::diagnosis::{self, Finding};
+use super::guard::{is_active, own_method};
 use super::remote;
-use crate::error::{Result, TofuError};
+use crate::error::{Error, Result, TofuError, failure};
 use crate::keys::envelope::Contents;
 use crate::keys::external_key_provider::metadata::unwrap;
 use crate::keys::migration::Migration;
@@ -37,25 +38,18 @@ use crate::opentofu::state_resolution::backend::{
     Backend, MAXIMUM_STATE_SIZE, STATE_FILE, is_file_encrypted,
 };
 use crate::opentofu::state_resolution::download::{MARKER, directory_option};
+use crate::opentofu::state_resolution::neighbour::is_neighbour;
 use crate::opentofu::state_resolution::tree::{Listing, Tree};
 use crate::opentofu::state_resolution::unreadable::Unreadable;
+use crate::paths::argument;
 use crate::paths::{canonical, module_name, shown};
 
 /// The arguments that suggest a write by `tofu` or Terragrunt. Without one, only an `init` is
-/// [`Evidence`] that they used a module.
+/// evidence that they used a module.
 const WRITING_WORDS: [&str; 5] = ["apply", "destroy", "import", "push", "refresh"];
 
 /// The total timeout for reading remote states.
 const BACKEND_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// Why the command may have used a module that has a remote backend.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Evidence {
-    /// The command has initialized the module, or written Terragrunt's copy of it.
-    ChangedFiles,
-    /// The command requested no key at all, and this is a likely place for it to have worked.
-    Suspicion,
-}
 
 /// How the command ended.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -123,25 +117,25 @@ impl Check {
     /// Checks the modules that the command worked in.
     ///
     /// # Errors
-    /// If one has an unencrypted state that its configuration does not allow.
+    /// If one has a state that its configuration does not allow, or that cannot be examined.
     pub fn after(&self, agent: &Agent) -> Result<()> {
-        match self.examine(agent, Outcome::Succeeded) {
-            Some(error) => Err(error.into()),
-            None => Ok(()),
+        let mut problems = self.examine(agent, Outcome::Succeeded);
+        let last = problems.pop();
+        for problem in problems {
+            agent.warn(&problem.explain());
         }
+        last.map_or(Ok(()), Err)
     }
 
     /// The check for a command that failed, which may have written states before that. It only
     /// warns, so that the command's exit code stands.
     pub fn after_failure(&self, agent: &Agent) {
-        if let Some(error) = self.examine(agent, Outcome::Failed) {
-            agent.warn(&error.explain());
+        for problem in self.examine(agent, Outcome::Failed) {
+            agent.warn(&problem.explain());
         }
     }
 
-    /// Gives the warnings, and returns the error about the states that must not be unencrypted.
-    fn examine(&self, agent: &Agent, outcome: Outcome) -> Option<TofuError> {
-        let lookup = &agent.resolver.lookup;
+    fn examine(&self, agent: &Agent, outcome: Outcome) -> Vec<Error> {
         let timeout = match outcome {
             Outcome::Succeeded => BACKEND_TIMEOUT,
             // After a failure or an interrupt, the user should not wait long for a backend.
@@ -149,55 +143,53 @@ impl Check {
         };
         let deadline = Instant::now() + timeout;
 
-        let mut to_refuse = BTreeSet::new();
-        let mut to_warn_about = BTreeSet::new();
+        let mut problems = Vec::new();
+        let mut unencrypted = BTreeSet::new();
         for directory in self.modules(agent) {
             let data = self.data_directory(agent, &directory);
             let backend =
                 Backend::saved(&directory, &data).unwrap_or_else(|| Backend::implicit(&directory));
-
             self.warn_about_test_state(agent, &directory);
+
             // `tofu` itself often fails before it requests a key, as with a syntax error. That is no
             // reason to suspect its backend.
             let is_early_failure = self.invocation.is_tofu() && !backend.is_local();
-            if outcome == Outcome::Failed
-                && (is_early_failure || is_already_reported(agent, &directory, &backend))
-            {
-                continue;
-            }
-
-            self.warn_about_other_key(agent, &directory, &backend);
-            self.warn_about_unreadable(agent, &directory, &data, &backend);
-            self.warn_about_unjudged(agent, &directory, &backend);
+            let is_explained = outcome == Outcome::Failed
+                && (is_early_failure || is_already_reported(agent, &directory, &backend));
             // `tofu test` does not write the module's state.
-            if self.invocation.is_test()
-                || !self.has_plaintext(agent, &directory, &data, backend, deadline, outcome)
-            {
+            if is_explained || self.invocation.is_test() {
                 continue;
             }
 
-            // Terragrunt works in a copy of the module, but the user knows it by its source.
-            let site = agent.resolver.site(lookup, &agent.caller(&directory));
-            let source = site.as_ref().map_or(&*directory, |site| site.source());
-            // Excluding a module in a `states` block silences the warning, but not the error. If
-            // those blocks are unusable, `warn_about_unjudged` has covered a local state.
-            if self.invocation.is_tofu() || !guard_files(&directory).is_empty() {
-                to_refuse.insert(shown(source));
-            } else if lookup
-                .declared(source)
-                .is_ok_and(|declared| !declared.is_excluded)
-            {
-                to_warn_about.insert(shown(source));
+            let mut found = Vec::from_iter(self.other_key(agent, &directory, &backend));
+            found.extend(self.unreadable(agent, &directory, &data, &backend));
+            found.extend(self.unjudged(agent, &directory, &backend));
+            match self.has_plaintext(agent, &directory, &data, backend, deadline, outcome) {
+                Ok(true) => {
+                    unencrypted.extend(self.covered(agent, &directory).map(|path| shown(&path)))
+                }
+                Ok(false) => {}
+                Err(cause) => found.push(unchecked(&directory, &cause)),
+            }
+
+            if !found.is_empty() && self.covered(agent, &directory).is_some() {
+                problems.extend(found.into_iter().map(failure));
             }
         }
 
-        if let Some(error) = left_unencrypted(to_warn_about) {
-            let warning = error
-                .explain()
-                .help("if that is intended, exclude the module in the `states` block");
-            agent.warn(&warning);
-        }
-        left_unencrypted(to_refuse)
+        problems.extend(left_unencrypted(unencrypted).map(Error::from));
+        problems
+    }
+
+    /// The module for which `tofu` runs in `directory`, unless it is left to another program on
+    /// purpose: it has no guard, and is excluded or has no configuration.
+    fn covered(&self, agent: &Agent, directory: &Path) -> Option<PathBuf> {
+        let lookup = &agent.resolver.lookup;
+        let source = source_of(agent, directory);
+        let is_left_out = || lookup.excludes(&source) || is_neighbour(lookup, &source);
+
+        (self.invocation.is_tofu() || !guard_files(directory).is_empty() || !is_left_out())
+            .then_some(source)
     }
 
     fn warn_about_test_state(&self, agent: &Agent, directory: &Path) {
@@ -211,44 +203,35 @@ impl Check {
         }
     }
 
-    /// Warns about a local state that the command encrypted without keyhost.
-    fn warn_about_other_key(&self, agent: &Agent, directory: &Path, backend: &Backend) {
+    /// A local state that the command encrypted without keyhost, unless the module's own
+    /// `encryption` block says so.
+    fn other_key(&self, agent: &Agent, directory: &Path, backend: &Backend) -> Option<Message> {
         if called_agent_from(agent, directory)
-            || !backend.is_local()
             || !self.new_states(backend).any(|state| has_other_key(&state))
+            || own_method(&Outline::read(directory, &Inputs::default())).is_some()
         {
-            return;
+            return None;
         }
 
-        let lookup = &agent.resolver.lookup;
-        let site = agent.resolver.site(lookup, &agent.caller(directory));
-        let source = site.as_ref().map_or(directory, |site| site.source());
-        if lookup
-            .declared(source)
-            .is_ok_and(|declared| declared.is_excluded)
-        {
-            return;
-        }
-
-        let argument = shell_word(&shown(source));
-        let warning = message!(
+        let source = source_of(agent, directory);
+        Some(message!(
             "the command wrote a state in {} that keyhost did not encrypt",
-            module_name(source),
+            module_name(&source),
             cause = "a script or wrapper may have replaced or unset TF_ENCRYPTION",
-            help = "run `keyhost rekey --migrate-from method.TYPE.NAME {argument}` with the script's TF_ENCRYPTION and method, then stop the script from replacing that variable"
-        );
-        agent.warn(&warning);
+            help = "run `keyhost rekey --migrate-from method.TYPE.NAME {}` with the script's TF_ENCRYPTION and method, then stop the script from replacing that variable",
+            argument(&source)
+        ))
     }
 
-    /// Warns about a state or a saved backend that the command may have written as another user, as
-    /// in a container.
-    fn warn_about_unreadable(
+    /// A state or a saved backend that the command may have written as another user, as in a
+    /// container.
+    fn unreadable(
         &self,
         agent: &Agent,
         directory: &Path,
         data: &Path,
         backend: &Backend,
-    ) {
+    ) -> Option<Message> {
         let lookup = &agent.resolver.lookup;
         // If a file's time is unknown too, that of the nearest visible directory stands for it.
         let may_be_new = |path: &Path| {
@@ -262,26 +245,23 @@ impl Check {
             .into_iter()
             .chain(Unreadable::at(data.join(STATE_FILE)))
             .find(|file| may_be_new(&file.path) && !lookup.excludes(&file.path));
-        if let Some(file) = unreadable {
-            warn_unchecked(agent, directory, &message!("{file}"));
-        }
+        unreadable.map(|file| unchecked(directory, &message!("{file}")))
     }
 
-    /// Warns about a new unencrypted local state in a module whose `states` blocks are unusable.
-    /// Its configuration does not load then, so [`Check::has_plaintext`] does not report it. A
-    /// remote state is not examined, and gets no warning.
-    fn warn_about_unjudged(&self, agent: &Agent, directory: &Path, backend: &Backend) {
-        if self.has_new_plaintext(backend)
-            && let Err(error) = agent.resolver.lookup.declared(directory)
-        {
-            let warning = message!(
-                "the command left an unencrypted state in {}",
-                module_name(&lookup::outside_caches(directory)),
-                cause = "cannot tell whether that is intended",
-                cause = error.explain()
-            );
-            agent.warn(&warning);
+    /// A new unencrypted local state in a module whose `states` blocks are unusable. Its
+    /// configuration does not load then, so [`Check::has_plaintext`] does not report it.
+    fn unjudged(&self, agent: &Agent, directory: &Path, backend: &Backend) -> Option<Message> {
+        if !self.has_new_plaintext(backend) {
+            return None;
         }
+
+        let error = agent.resolver.lookup.declared(directory).err()?;
+        Some(message!(
+            "the command left an unencrypted state in {}",
+            module_name(&lookup::outside_caches(directory)),
+            cause = "cannot tell whether that is intended",
+            cause = error.explain()
+        ))
     }
 
     fn has_new_plaintext(&self, backend: &Backend) -> bool {
@@ -314,31 +294,31 @@ impl Check {
         let lookup = &agent.resolver.lookup;
         let repository = Tree::read(&lookup.top());
 
-        // The command may have started in a directory that the search skips, such as a hidden one.
-        let start = canonical(&self.invocation.directory);
-        let is_left_out = start.starts_with(&repository.top)
-            && repository
-                .listings
-                .iter()
-                .all(|listing| listing.path != start);
-        let downloads = self.downloads.as_deref().map(canonical);
-        let other_tops = is_left_out.then_some(start).into_iter().chain(downloads);
+        let hidden = repository.read_hidden();
+        let downloads = self
+            .downloads
+            .as_deref()
+            .map(|top| Tree::read(&canonical(top)));
 
         let mut modules = Vec::new();
-        for tree in iter::once(repository).chain(other_tops.map(|top| Tree::read(&top))) {
+        for tree in [repository, hidden].into_iter().chain(downloads) {
             if let Some(warning) = lookup.omissions(&tree) {
                 agent.warn(&warning);
             }
             let listings = tree.listings.into_iter().filter(Listing::is_module);
             modules.extend(listings.map(|listing| listing.path));
         }
+
+        // The download directory may be in the repository.
+        modules.sort();
+        modules.dedup();
         modules
     }
 
     /// Whether the command used the module, and left it with a state that should be encrypted.
     ///
     /// In a remote backend, this misses a workspace that is not selected, and a module in which
-    /// another `tofu` of the same command did call the agent.
+    /// another `tofu` of the same command did call the agent. Fails if that backend cannot be read.
     fn has_plaintext(
         &self,
         agent: &Agent,
@@ -347,74 +327,64 @@ impl Check {
         backend: Backend,
         deadline: Instant,
         outcome: Outcome,
-    ) -> bool {
+    ) -> std::result::Result<bool, Message> {
         // This is false for a configuration that does not load.
         let must_be_encrypted = || !diagnosis::reads_unencrypted(agent, directory);
 
         if backend.is_local() {
             // During a migration, Terragrunt copies a unit's unencrypted state for `tofu` to read.
-            return self.has_new_plaintext(&backend)
+            return Ok(self.has_new_plaintext(&backend)
                 && !(self.is_migration && called_agent_from(agent, directory))
-                && must_be_encrypted();
+                && must_be_encrypted());
         }
 
-        let Some(evidence) = self.evidence_of_use(agent, directory, data, outcome) else {
-            return false;
-        };
-        if called_agent_from(agent, directory) || !must_be_encrypted() {
-            return false;
+        if called_agent_from(agent, directory)
+            || !self.may_have_used(agent, directory, data, outcome)
+            || self.covered(agent, directory).is_none()
+            || !must_be_encrypted()
+        {
+            return Ok(false);
         }
 
         let workspace = workspace::selected(agent.environment().get("TF_WORKSPACE"), data);
-        let error = match remote::is_unencrypted(agent, directory, backend, &workspace, deadline) {
-            Ok(is_unencrypted) => return is_unencrypted,
+        match remote::is_unencrypted(agent, directory, backend, &workspace, deadline) {
             // The command has probably failed for the same reason, and reported it.
-            Err(_) if outcome == Outcome::Failed => return false,
-            Err(error) => error,
-        };
-
-        // A command such as `psql` requests no key, because it only needs a lease (a temporary
-        // credential). The backend may need that lease too, which is closed by now. So a mere
-        // suspicion causes no warning if the configuration declares a lease.
-        let is_expected = evidence == Evidence::Suspicion && declares_leases(agent);
-        if !is_expected && !agent.resolver.lookup.excludes(directory) {
-            warn_unchecked(agent, directory, &error.explain().without_help());
+            Err(_) if outcome == Outcome::Failed => Ok(false),
+            result => result.map_err(|error| error.explain().without_help()),
         }
-        false
     }
 
     /// `data` is the module's data directory, usually `.terraform`.
-    fn evidence_of_use(
+    fn may_have_used(
         &self,
         agent: &Agent,
         directory: &Path,
         data: &Path,
         outcome: Outcome,
-    ) -> Option<Evidence> {
+    ) -> bool {
         // `init` saves the backend's settings in this file.
         if self.is_new(&data.join(STATE_FILE)) {
-            return Some(Evidence::ChangedFiles);
+            return true;
         }
         if !self.may_write {
-            return None;
+            return false;
         }
 
         // After a failed hook or an interrupt, Terragrunt may have refreshed the copies of many units
         // without running anything in them. Reading all their backends would take long.
         let may_have_run = outcome == Outcome::Succeeded || is_from_terraform(data);
         if may_have_run && self.is_refreshed_copy(directory) {
-            return Some(Evidence::ChangedFiles);
+            return true;
         }
 
-        // In a module that was initialized earlier, a write to the backend may change no file. So
-        // if the command never called the agent, suspect the module where it started, and each
-        // guarded one that Terraform has initialized.
-        if agent.was_used() {
-            return None;
+        // In a module that was initialized earlier, a write to the backend may change no file, and
+        // only a working guard rules that out. A command such as `psql` requests no key because it
+        // only needs a lease (a temporary credential).
+        if agent.was_used() || is_active(directory) || declares_leases(agent) {
+            return false;
         }
-        let is_likely = directory == canonical(&self.invocation.directory)
-            || (!guard_files(directory).is_empty() && is_from_terraform(data));
-        is_likely.then_some(Evidence::Suspicion)
+        directory == canonical(&self.invocation.directory)
+            || (!guard_files(directory).is_empty() && is_from_terraform(data))
     }
 
     /// The directory in which the command saved the module's backend, or else the usual one. A
@@ -452,14 +422,24 @@ impl Check {
     }
 }
 
-fn warn_unchecked(agent: &Agent, directory: &Path, cause: &Message) {
-    let warning = message!(
+fn unchecked(directory: &Path, cause: &Message) -> Message {
+    message!(
         "cannot check whether the command left an unencrypted state in {}",
         module_name(&lookup::outside_caches(directory)),
         cause = cause,
         help = "run `keyhost status --check` with access to that state"
-    );
-    agent.warn(&warning);
+    )
+}
+
+/// Terragrunt works in a copy of the module, but the user knows it by its source.
+fn source_of(agent: &Agent, directory: &Path) -> PathBuf {
+    match agent
+        .resolver
+        .site(&agent.resolver.lookup, &agent.caller(directory))
+    {
+        Ok(site) => site.source().to_owned(),
+        Err(_) => directory.to_owned(),
+    }
 }
 
 fn declares_leases(agent: &Agent) -> bool {

@@ -50,7 +50,7 @@ pub const MINIMUM_VERSION: (u32, u32) = (1, 10);
 /// The total timeout for checking backends after a failed command.
 pub(super) const BACKEND_TIMEOUT: Duration = Duration::from_secs(15);
 
-const ERRORED_TEST_STATE: &str = "errored_test.tfstate";
+pub(super) const ERRORED_TEST_STATE: &str = "errored_test.tfstate";
 
 /// Whether the first line of `tofu version` names a release before [`MINIMUM_VERSION`].
 pub fn is_too_old(line: &str) -> bool {
@@ -234,6 +234,31 @@ pub fn examine(agent: &Agent, directory: &Path) -> Vec<Finding> {
         for fallback in module.state.iter().skip(1) {
             findings.push(Finding::ModuleFallback(fallback.clone()));
         }
+    }
+    findings
+}
+
+/// Checks the local states of a module below the agent's. It decrypts only those with the agent's own
+/// configuration, because this user need not have any other one's key.
+#[doc(hidden)]
+pub fn examine_states(agent: &Agent, directory: &Path) -> Vec<Finding> {
+    let has_own_config = || {
+        agent
+            .module(directory)
+            .is_ok_and(|session| session.identity() == agent.root().identity())
+    };
+    let backend = backend(agent, directory);
+
+    let mut findings = Vec::new();
+    for workspace in backend.local_workspaces() {
+        if !backend.has_local_state(&workspace) {
+            continue;
+        }
+        findings.extend(if has_own_config() {
+            examine_state(agent, directory, &workspace)
+        } else {
+            unencrypted_state(agent, directory, &workspace)
+        });
     }
     findings
 }

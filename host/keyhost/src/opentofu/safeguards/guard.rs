@@ -63,7 +63,7 @@ const DATA_SOURCE_METHOD: &str = "method.external.run_with_keyhost_exec";
 const MAXIMUM_SIZE: usize = 16 << 20;
 
 /// Whether the module in `directory` has a guard that stops both `tofu` and Terraform.
-fn is_active(directory: &Path) -> bool {
+pub(super) fn is_active(directory: &Path) -> bool {
     let has_methods = |path: &PathBuf| {
         has_outside_comments(path, STATE_METHOD) && has_outside_comments(path, DATA_SOURCE_METHOD)
     };

@@ -17,6 +17,7 @@ use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::crypto::random;
+use keyhost_secrets::message::Message;
 use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::secret::Secret;
 
@@ -103,7 +104,7 @@ pub(super) fn serve_call(
     agent.outdated.lock().remove(&unit.loaded.variant.identity);
 
     let session = agent.session(&unit.loaded);
-    let run = Arc::new(Run::new(lookup, unit, session, caller));
+    let run = Arc::new(Run::new(lookup, unit, session));
     // Later calls of a `tofu` that writes go straight to `serve_run` with this run, so that it
     // reads and writes with keys from the same files. One that only reads gets the newest files.
     if writes(&run.unit, &caller.command) {
@@ -230,7 +231,7 @@ fn respond_to_tofu(
 ) -> Result<Response> {
     let ResolvedCall { call, unit, .. } = resolved;
     for warning in unit.loaded.config.warnings() {
-        agent.warn_once(warning);
+        agent.warn(&Message::parse(warning));
     }
     check_call(agent, resolved, stored.as_ref())?;
 

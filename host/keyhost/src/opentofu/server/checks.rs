@@ -40,7 +40,7 @@ const REMOTE_DEFAULT: &str = "";
 /// would write it with the key from before. `stored` is the state's metadata.
 ///
 /// `tofu` gets that key when it starts, and reads the state once it has the lock. So the sign is a
-/// local file that has changed in between. With `-lock=false`, `tofu` does not wait.
+/// local file that has changed in between.
 pub(super) fn check_waiting(
     agent: &Agent,
     unit: &Unit,
@@ -53,7 +53,7 @@ pub(super) fn check_waiting(
     let reads_state = call.target == TargetName::State
         && (stored.is_some() || matches!(call.role, Role::Decrypt));
     let command = &caller.command;
-    if !reads_state || !writes(unit, command) || command.writes_without_lock() {
+    if !reads_state || !writes(unit, command) {
         return Ok(());
     }
 

@@ -11,19 +11,18 @@
 //!
 //! 1. The methods of the module's own configuration.
 //! 2. Those of the [relatives] that `--migrate-from` admits, such as a parent directory's.
-//! 3. The module's current files, if the state was replaced while `tofu` ran.
 //!
 //! If all fail, [`undecryptable`] explains why.
 
 mod undecryptable;
 
+use std::mem;
 use std::path::Path;
 use std::sync::Arc;
 
 use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
 use keyhost_config::target::{NamedMethod, TargetName};
-use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 
@@ -31,6 +30,8 @@ use super::call::ResolvedCall;
 use super::provide::record_metadata;
 use crate::error::{Error, Result};
 use crate::keys::decision::Decision;
+use crate::keys::envelope::{Envelope, Kind};
+use crate::keys::external_key_provider::metadata::unwrap;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::output::DecryptionKey;
 use crate::keys::method;
@@ -38,7 +39,7 @@ use crate::opentofu::agent::journal::EventKind;
 use crate::opentofu::agent::protocol::{AllowedPlaintext, Call, DecryptionKeys, Role};
 use crate::opentofu::agent::relatives::{self, has_parent_key, lent_methods};
 use crate::opentofu::agent::{Agent, Session};
-use crate::opentofu::state_resolution::resolver::{Unit, module_suffix, state_metadata};
+use crate::opentofu::state_resolution::resolver::{Unit, state_metadata};
 use crate::paths::shown;
 use undecryptable::{Cause, Undecryptable};
 
@@ -49,15 +50,7 @@ pub(crate) fn decrypt_local(
     workspace: &str,
     data: &mut Vec<u8>,
 ) -> Result<Secret> {
-    let call = Call {
-        lookup: agent.options.lookup,
-        target: TargetName::State,
-        role: Role::Decrypt,
-        plaintext: AllowedPlaintext::default(),
-        keys: DecryptionKeys::Usual,
-        is_rekey: false,
-        expected: None,
-    };
+    let call = own_call(agent, DecryptionKeys::Usual);
 
     let caller = agent.caller(directory).in_workspace(workspace);
     let resolved = ResolvedCall {
@@ -67,6 +60,51 @@ pub(crate) fn decrypt_local(
         unit: agent.resolve(&caller)?,
     };
     decrypt(agent, &resolved, data)
+}
+
+/// Decrypts a state file with the keys that the agent would try for the unit's state. Returns `None`
+/// unless one of them works, and the plaintext has the envelope's serial and lineage.
+pub(crate) fn decrypt_file(
+    agent: &Agent,
+    unit: &Unit,
+    keys: DecryptionKeys,
+    mut envelope: Envelope,
+) -> Option<Secret> {
+    let call = own_call(agent, keys);
+    let (metadata, _) = unwrap(mem::take(&mut envelope.metadata));
+    let candidates = [metadata];
+
+    let mut open = |session: &Session, methods: &[&NamedMethod]| {
+        let data = &mut envelope.encrypted_data;
+        let (_, plaintext) = try_methods(agent, session, methods, &call, &candidates, data).ok()?;
+        Some(plaintext)
+    };
+
+    let session = agent.session(&unit.loaded);
+    let decision = session.providers().decide(&call.target).ok()?;
+    let plaintext = open(&session, &Vec::from_iter(decision.own())).or_else(|| {
+        let others = relatives::admitted(agent, &agent.resolver.lookup, unit, &call.keys).ok()?;
+        others.iter().find_map(|loaded| {
+            let other = agent.session(loaded);
+            open(&other, &Vec::from_iter(&lent_methods(&other, &call.target)))
+        })
+    })?;
+
+    envelope.verify(plaintext.expose(), Kind::State).ok()?;
+    Some(plaintext)
+}
+
+/// The call that `tofu` would make to have a state decrypted.
+fn own_call(agent: &Agent, keys: DecryptionKeys) -> Call {
+    Call {
+        lookup: agent.options.lookup,
+        target: TargetName::State,
+        role: Role::Decrypt,
+        plaintext: AllowedPlaintext::default(),
+        keys,
+        is_rekey: false,
+        expected: None,
+    }
 }
 
 /// Decrypts `data` with the first key that works. A failed attempt leaves `data` unchanged.
@@ -123,10 +161,6 @@ pub(super) fn decrypt(
         }
     }
 
-    if let Some(plaintext) = decrypt_replaced_state(agent, resolved, &candidates, data) {
-        return Ok(plaintext);
-    }
-
     let attempt = Undecryptable {
         resolved,
         session,
@@ -136,61 +170,6 @@ pub(super) fn decrypt(
             && has_parent_key(agent, resolved.lookup, unit),
     };
     Err(attempt.report(agent))
-}
-
-/// Decrypts with the current files, if a `rekey` has replaced a local state during a write with
-/// `-lock=false`. `tofu` reads the state again, only for its backup, and silently skips the write
-/// if that fails. So the user gets a warning in either case.
-fn decrypt_replaced_state(
-    agent: &Agent,
-    resolved: &ResolvedCall<'_>,
-    candidates: &[StoredMetadata],
-    data: &mut Vec<u8>,
-) -> Option<Secret> {
-    let ResolvedCall {
-        call,
-        caller,
-        lookup,
-        unit,
-    } = resolved;
-    let is_unlocked_write = call.target == TargetName::State
-        && unit.site.backend.is_local()
-        && caller.command.writes_without_lock();
-    if !is_unlocked_write {
-        return None;
-    }
-
-    // A `run` has what the agent saw when this `tofu` started, including `unit`. Without one,
-    // keyhost cannot tell whether the state was replaced, and `key_check` has warned in advance.
-    let run = agent.running.of(caller)?;
-    if run.first_metadata == state_metadata(unit, &caller.command) {
-        return None;
-    }
-
-    let current = agent
-        .resolver
-        .resolve_site(lookup, unit.site.clone(), &unit.workspace);
-    let plaintext = current.ok().and_then(|current| {
-        let session = agent.session(&current.loaded);
-        let decision = session.providers().decide(&call.target).ok()?;
-        let methods = Vec::from_iter(decision.own());
-        let (_, plaintext) = try_methods(agent, &session, &methods, call, candidates, data).ok()?;
-        Some(plaintext)
-    });
-
-    let subject = subject(unit, &call.target);
-    agent.warn_about_key(&match plaintext {
-        Some(_) => message!(
-            "{subject} was re-encrypted while tofu ran, and tofu saves it with the earlier key",
-            help = "run `keyhost rekey` again; if that key has been retired meanwhile, add --allow-retired"
-        ),
-        None => message!(
-            "tofu may not have saved {subject}",
-            cause = "it was re-encrypted while tofu ran, and with -lock=false, tofu skips a write if it cannot decrypt the state again",
-            help = "run `keyhost exec -- tofu plan`, and import each resource that it would create a second time"
-        ),
-    });
-    plaintext
 }
 
 /// `is_current` says whether `named`, a method of `source`, is the module's first method.
@@ -309,10 +288,6 @@ fn relatives(
         found.push((session, methods));
     }
     Ok(found)
-}
-
-fn subject(unit: &Unit, target: &TargetName) -> String {
-    kind_of_data(target) + &module_suffix(unit)
 }
 
 fn kind_of_data(target: &TargetName) -> String {

@@ -16,6 +16,7 @@ use std::sync::atomic::Ordering;
 
 use keyhost_config::reference::Address;
 use keyhost_secrets::message::Explain;
+use keyhost_secrets::message::Message;
 use zeroize::Zeroizing;
 
 use super::call::{check_expected, report_change, serve_call, serve_run, unused_key};
@@ -76,7 +77,7 @@ pub(super) fn handle(
 
 fn respond(agent: &Agent, request: AgentRequest, payload: &mut Payload) -> Result<Response> {
     if let Operation::Warning(text) = &request.operation {
-        agent.warn_once(text);
+        agent.warn(&Message::parse(text));
         return Ok(Response::Text(Zeroizing::default()));
     }
 

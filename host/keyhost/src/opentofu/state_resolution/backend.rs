@@ -11,14 +11,15 @@
 //!
 //! | Method | Asks | `other` may add |
 //! |---|---|---|
-//! | [`Backend::is_at`] | Is it the same location, in this environment? | The environment's `conn_str` |
+//! | [`Backend::is_at`] | Is it the same location, in this environment? | The environment's settings |
 //! | [`Backend::covers`] | Does `self` declare that location? | Any `conn_str` |
 //! | [`Backend::agrees_with`] | Could `self` have led to it? | Anything, if `self` is partial |
 //! | [`Backend::is_part_of`] | Was nothing in `self` replaced? | Anything |
 
+mod identity;
 mod local_states;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use keyhost_config::backend::Settings;
@@ -31,13 +32,15 @@ use url::Url;
 use super::environment::Environment;
 use crate::paths::{absolute, canonical, shown};
 
-pub(crate) use local_states::{MAXIMUM_STATE_SIZE, envelope_metadata, is_file_encrypted};
+pub(crate) use super::unreadable::MAXIMUM_STATE_SIZE;
+pub(crate) use local_states::{envelope_metadata, has_state_name, is_file_encrypted};
 
 pub(crate) const STATE_FILE: &str = "terraform.tfstate";
 const WORKSPACE_DIRECTORY: &str = "terraform.tfstate.d";
+const PROFILE: &str = "profile";
 
 /// The settings that are known not to be secret, so that [`Backend::describe_among`] may show them.
-const SHOWN_SETTINGS: [&str; 12] = [
+const SHOWN_SETTINGS: [&str; 13] = [
     "address",
     "config_context",
     "config_path",
@@ -46,6 +49,7 @@ const SHOWN_SETTINGS: [&str; 12] = [
     "endpoints",
     "environment",
     "host",
+    PROFILE,
     "storage_custom_endpoint",
     "table_name",
     "workspace_dir",
@@ -147,8 +151,10 @@ impl Backend {
 
         if kind == "local" {
             for (name, default) in [("path", STATE_FILE), ("workspace_dir", WORKSPACE_DIRECTORY)] {
-                let path = settings
-                    .get(name)
+                // `tofu` converts a number to a string.
+                let value = comparable(settings.get(name));
+                let path = value
+                    .as_ref()
                     .and_then(Value::as_str)
                     .filter(|path| !path.is_empty())
                     .unwrap_or(default);
@@ -157,11 +163,7 @@ impl Backend {
             }
         }
 
-        for (name, value) in &mut settings {
-            if FILE_SUFFIXES.iter().any(|suffix| name.ends_with(suffix)) {
-                make_files_absolute(value, module);
-            }
-        }
+        make_settings_absolute(&mut settings, module);
 
         Self {
             kind: kind.to_owned(),
@@ -223,6 +225,23 @@ impl Backend {
             .collect()
     }
 
+    /// A setting with which the backend stores workspaces that it never lists. `tofu` cleans a
+    /// state's path of `./` and `//`, but lists with the setting as it is written.
+    pub(crate) fn hides_workspaces(&self) -> Option<&'static str> {
+        let names: &[_] = match self.kind.as_str() {
+            "s3" => &["key", "workspace_key_prefix"],
+            "gcs" => &["prefix"],
+            _ => &[],
+        };
+        let is_unclean = |path: &str| {
+            path.contains("//") || path.split('/').any(|part| matches!(part, "." | ".."))
+        };
+        names
+            .iter()
+            .copied()
+            .find(|name| self.text(name).is_some_and(is_unclean))
+    }
+
     /// Whether `tofu` writes an empty state when it opens a workspace that has none.
     pub(crate) fn creates_on_opening(&self, workspace: &str) -> bool {
         match self.kind.as_str() {
@@ -265,8 +284,7 @@ impl Backend {
     }
 
     /// The backend's type and the location of a workspace's state in it. For `http` and `pg`, all
-    /// workspaces have one description, and an unknown type has no location. This is not only for
-    /// messages: [`Backend::is_at`] compares the results.
+    /// workspaces have one description, and an unknown type has no location.
     pub(crate) fn describe(&self, workspace: &str, environment: &Environment) -> String {
         let get = |name: &str| self.text(name).unwrap_or_default();
         let or_variable = |name: &str, variable: &str, default: &'static str| {
@@ -395,29 +413,27 @@ impl Backend {
     fn differences<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a String> {
         let names = self.settings.keys().chain(other.settings.keys());
         names.filter(|name| {
+            if *name == PROFILE {
+                return self.has_other_profile(other);
+            }
             !is_option(&self.kind, name)
                 && comparable(self.settings.get(*name)) != comparable(other.settings.get(*name))
         })
     }
 
-    /// Like [`Backend::covers`], but an omitted connection string is the one in `environment`.
+    /// Whether both have the same [identity](Backend::identity) in `environment`.
     pub(crate) fn is_at(&self, other: &Self, environment: &Environment) -> bool {
-        // `covers` has compared all the settings that affect the location, apart from `conn_str`.
-        let describe = |backend: &Self| backend.describe(workspace::DEFAULT, environment);
-        self.covers(other)
-            && describe(self) == describe(other)
-            && (self.kind != "pg" || self.has_same_database(other, environment))
+        self.kind == other.kind
+            && self.identity(environment) == other.identity(environment)
+            && !self.has_other_profile(other)
     }
 
-    /// Compares the connection strings, whose descriptions omit parts such as `port=` and
-    /// `service=`. They may differ in their credentials, which can change after `tofu init`.
-    fn has_same_database(&self, other: &Self, environment: &Environment) -> bool {
-        let [own, other] = [self, other].map(|backend| {
-            let text = backend.text("conn_str").or(environment.text("PG_CONN_STR"));
-            text.unwrap_or_default()
-        });
-        let database = |text| database_parameters(text, environment);
-        own == other || database(own).is_some_and(|own| Some(own) == database(other))
+    /// A profile is usually a person's credential. But it can also select the server, so one that
+    /// `-backend-config` or a declaration has chosen tells two locations apart.
+    fn has_other_profile(&self, other: &Self) -> bool {
+        let is_chosen = self.overridden.contains(PROFILE) || other.overridden.contains(PROFILE);
+        let profiles = self.text(PROFILE).zip(other.text(PROFILE));
+        is_chosen && profiles.is_some_and(|(own, other)| own != other)
     }
 
     /// This backend with the credentials and options of `saved`, if they change anything. They
@@ -466,6 +482,16 @@ fn remove_nulls(settings: &mut Settings) {
     }
 }
 
+fn make_settings_absolute(settings: &mut Settings, module: &Path) {
+    for (name, value) in settings {
+        if let Value::Object(nested) = value {
+            make_settings_absolute(nested, module);
+        } else if FILE_SUFFIXES.iter().any(|suffix| name.ends_with(suffix)) {
+            make_files_absolute(value, module);
+        }
+    }
+}
+
 /// Makes the paths of existing files absolute. Other strings are left unchanged, because the same
 /// settings can also hold a file's contents.
 fn make_files_absolute(value: &mut Value, module: &Path) {
@@ -498,34 +524,6 @@ fn without_credentials(address: &str) -> String {
             parts.join("/")
         }
     }
-}
-
-/// The parameters of a PostgreSQL connection string that select the database. `None` for a syntax
-/// that keyhost does not read, such as spaces around `=`.
-fn database_parameters(text: &str, environment: &Environment) -> Option<BTreeMap<String, String>> {
-    let assignments = match text.split_once("://") {
-        // `Url` refuses a user without a host, as in `postgres://user@/db?host=/socket`.
-        Some((_, rest)) => {
-            let (address, query) = rest.split_once('?').unwrap_or((rest, ""));
-            let address = address.rsplit('@').next()?;
-            let (host, name) = address.split_once('/').unwrap_or((address, ""));
-            [format!("host={host}"), format!("dbname={name}")]
-                .into_iter()
-                .chain(query.split_terminator('&').map(str::to_owned))
-                .collect()
-        }
-        None => shell_words::split(text).ok()?,
-    };
-
-    let default_port = environment.text("PGPORT").unwrap_or("5432");
-    let mut parameters = BTreeMap::from([("port".to_owned(), default_port.to_owned())]);
-    for assignment in &assignments {
-        let (name, value) = assignment.split_once('=')?;
-        if ["dbname", "host", "hostaddr", "port", "service"].contains(&name) && !value.is_empty() {
-            parameters.insert(name.to_owned(), value.to_owned());
-        }
-    }
-    Some(parameters)
 }
 
 fn required(kind: &str) -> impl Iterator<Item = &'static str> {

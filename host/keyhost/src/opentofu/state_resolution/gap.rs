@@ -60,8 +60,8 @@ pub(crate) enum Sign {
         location: String,
         variable: Option<&'static str>,
     },
-    /// The backend does not list its workspaces to this user.
-    UnlistedWorkspaces,
+    /// The backend does not list its workspaces, because of this `setting`, or else to this user.
+    UnlistedWorkspaces { setting: Option<&'static str> },
     /// `TF_ENCRYPTION` has replaced the settings that say which key the states have.
     Overridden,
 }
@@ -103,22 +103,16 @@ impl Gap {
         Some(Self::new(module, Sign::NoLocalState { path, advice }))
     }
 
-    /// Whether no correct setup has this gap. Such a gap fails `status --check` and `rekey`, which
-    /// only warn about other gaps. Every gap blocks `team retire`, except that of an empty location
-    /// without a wildcard.
-    pub fn is_mistake(&self) -> bool {
-        match &self.sign {
-            Sign::UnusedFile { kind, .. } => *kind == FileKind::Backend,
-            Sign::SharedLocation { variable, .. } => variable.is_some(),
-            Sign::EmptyLocation { has_wildcard, .. } => *has_wildcard,
-            _ => false,
-        }
-    }
-
-    /// Whether the gap fails no command, because its location may just not be deployed yet.
-    #[doc(hidden)]
+    /// Whether the gap fails no command, because its location may just not be deployed yet. Every
+    /// other gap fails `status --check`, `rekey` and `team retire`.
     pub fn may_be_undeployed(&self) -> bool {
-        matches!(self.sign, Sign::EmptyLocation { .. }) && !self.is_mistake()
+        matches!(
+            self.sign,
+            Sign::EmptyLocation {
+                has_wildcard: false,
+                ..
+            }
+        )
     }
 
     /// What is missing, and why.
@@ -130,9 +124,13 @@ impl Gap {
                 covered.join(" and "),
                 cause = cause
             ),
-            Sign::UnusedFile { file, .. } => message!(
+            Sign::UnusedFile { file, kind, .. } => message!(
                 "{module} {} a location that is not declared",
-                if self.is_mistake() { "has" } else { "may have" },
+                if *kind == FileKind::Backend {
+                    "has"
+                } else {
+                    "may have"
+                },
                 cause = format!("none of its declarations uses {}", shown(file))
             ),
             Sign::NoBackend(_) => message!(
@@ -184,9 +182,13 @@ impl Gap {
                     cause = format!("{location}{origin}")
                 )
             }
-            Sign::UnlistedWorkspaces => message!(
+            Sign::UnlistedWorkspaces { setting } => message!(
                 "{module} may have other workspaces; keyhost covers only the default and the selected one",
-                cause = "the credentials may not list the bucket"
+                cause = match setting {
+                    Some(name) =>
+                        format!("tofu lists no workspaces if `{name}` has `.` or `//` in its path"),
+                    None => "the credentials may not list the bucket".to_owned(),
+                }
             ),
             Sign::Overridden => message!(
                 "{module} was not examined with its own configuration",
@@ -230,7 +232,10 @@ impl Gap {
             Sign::SharedLocation { .. } => vec![
                 "give each its own location; if they do share the states, declare both in a `states` block".to_owned(),
             ],
-            Sign::UnlistedWorkspaces => vec![
+            Sign::UnlistedWorkspaces { setting: Some(_) } => vec![
+                "list them in the module's block of the `states` block, as in `workspaces = [\"default\"]`".to_owned(),
+            ],
+            Sign::UnlistedWorkspaces { setting: None } => vec![
                 "grant s3:ListBucket, or list them as `workspaces` in the `states` block".to_owned(),
             ],
             Sign::Overridden => vec![overridden::UNSET.to_owned()],
@@ -262,6 +267,8 @@ pub(crate) struct Suggestion {
     pub(super) block: ModuleBlockContent,
     /// Whether the `backend` block has a location of its own, which this block would not cover.
     pub(crate) omits_own_location: bool,
+    /// Whether an empty block would do, because it accepts the location that is in use.
+    pub(crate) may_have_one_location: bool,
 }
 
 /// What a `module` block has to say.
@@ -300,6 +307,7 @@ impl Suggestion {
             directory,
             block: ModuleBlockContent::Empty,
             omits_own_location: false,
+            may_have_one_location: false,
         }
     }
 
@@ -344,7 +352,12 @@ impl Suggestion {
         if matches!(self.block, ModuleBlockContent::PerWorkspace(_)) {
             advice.push("use one block per workspace, with that workspace's VALUE, and leave no block of the module without one".to_owned());
         }
-        if self.omits_own_location {
+        if self.may_have_one_location {
+            advice.push(format!(
+                "if each job initializes the module itself, or it has one location, add only `module \"{}\" {{}}`",
+                self.label()
+            ));
+        } else if self.omits_own_location {
             advice.push(format!(
                 "if the `backend` block's own location is used too, also add `module \"{}\" {{}}`",
                 self.label()
@@ -366,6 +379,13 @@ impl Suggestion {
             _ => "",
         };
         format!("declare each location in a `states` block of {config}: `{declaration}`{settings}")
+    }
+
+    pub(crate) fn is_more_than_label(&self) -> bool {
+        matches!(
+            self.block,
+            ModuleBlockContent::BackendFile(_) | ModuleBlockContent::VariablesFile(_)
+        )
     }
 
     /// Whether the module is in the configuration's own directory.

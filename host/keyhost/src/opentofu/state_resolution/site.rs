@@ -5,7 +5,7 @@
 //! that key. A [`Site`] is the location in use, which is normally the one that `tofu init` saved.
 //! But a running `tofu init` may be about to replace it, and then needs the new location's key.
 
-mod exposure;
+mod backups;
 mod location;
 mod module_inputs;
 mod state_variables;
@@ -13,6 +13,7 @@ mod state_variables;
 use std::path::{Path, PathBuf};
 
 use keyhost_config::Context;
+use keyhost_config::backend::BackendBlock;
 
 use super::backend::Backend;
 use super::caller::Caller;
@@ -93,6 +94,12 @@ impl Site {
             Origin::Source(source) => source,
             Origin::UnknownUnit | Origin::Dependency => &self.working,
         }
+    }
+
+    /// Whether `tofu` will refuse to work here until `init` has configured the module's backend.
+    pub(crate) fn needs_init(&self, caller: &Caller) -> bool {
+        Backend::saved(&self.working, &caller.data_directory()).is_none()
+            && matches!(BackendBlock::read(&self.working), Ok(Some(_)))
     }
 
     /// The workspace whose state the caller's command reads and writes.

@@ -7,7 +7,10 @@ use std::path::{Path, PathBuf};
 
 use crate::paths::{is_absent, shown};
 
-/// A file or directory that may exist, but cannot be read.
+/// The maximum size of a state or plan, in bytes.
+pub(crate) const MAXIMUM_STATE_SIZE: usize = 1 << 30;
+
+/// A file or directory that may exist, but cannot be read, or is above [`MAXIMUM_STATE_SIZE`].
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("cannot read {}: {cause}", shown(path))]
 pub(crate) struct Unreadable {
@@ -35,6 +38,8 @@ fn try_read(path: &Path) -> io::Result<()> {
     let metadata = fs::metadata(path)?;
     if metadata.is_dir() {
         fs::read_dir(path.join(".")).map(drop)
+    } else if metadata.len() > MAXIMUM_STATE_SIZE as u64 {
+        Err(io::Error::other("it is larger than 1 GiB"))
     } else if metadata.is_file() {
         File::open(path)?.read(&mut [0]).map(drop)
     } else {

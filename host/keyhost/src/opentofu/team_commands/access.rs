@@ -27,9 +27,10 @@ use keyhost_secrets::message::{Explain, Message, message};
 
 use super::retire::incomplete_checkout;
 use super::setup::recipients;
+use super::unreached::Reached;
 use super::{Selector, TeamKey, key_files};
 use crate::error::Result;
-use crate::keys::readers::Recipient;
+use crate::keys::readers::{Readers, Recipient};
 use crate::keys::recovery;
 use crate::keys::state::fallbacks;
 use crate::opentofu::agent::{Agent, Session};
@@ -40,7 +41,9 @@ use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::gap::Sign;
 use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::neighbour::is_neighbour;
+use crate::opentofu::state_resolution::resolver::file_metadata;
 use crate::opentofu::state_resolution::site::StateVariables;
+use crate::opentofu::state_resolution::unreadable::Unreadable;
 use crate::opentofu::status::Status;
 use crate::paths::{canonical, directory_of, identity, repository, shown};
 
@@ -59,6 +62,9 @@ pub struct Access {
     /// configuration. Every configuration that was examined has an entry, even if it is empty.
     blocks_without_recipients: BTreeMap<PathBuf, BTreeSet<String>>,
     states: Vec<State>,
+    /// The other states and backups in the searched directories.
+    files: Vec<StateFile>,
+    reached: Reached,
     limits: BTreeSet<String>,
     gaps: Vec<Message>,
 }
@@ -89,6 +95,11 @@ struct State {
     file: Option<PathBuf>,
     is_meant_to_be_plaintext: bool,
     status: Status,
+}
+
+struct StateFile {
+    path: PathBuf,
+    readers: Readers,
 }
 
 /// What is known about the variables and workspace with which a configuration was evaluated.
@@ -129,6 +140,10 @@ impl Module<'_> {
             is_meant_to_be_plaintext: decision.writer().is_plaintext(),
             status: status.clone(),
         });
+
+        if status.exists {
+            access.reached.locations.push(self.destination());
+        }
 
         // `TF_ENCRYPTION` has replaced settings of the configuration, so those were not examined.
         if session.config().is_overridden() {
@@ -178,6 +193,7 @@ impl Access {
         }
 
         // `other.found_key_files` is empty, because only `search` fills it.
+        self.reached.locations.extend(other.reached.locations);
         self.teams.extend(other.teams);
         self.recipient_lists.extend(other.recipient_lists);
         for (config, blocks) in other.blocks_without_recipients {
@@ -191,6 +207,16 @@ impl Access {
     pub fn search(&mut self, inventory: &mut Inventory<'_>, top: &Path) {
         let lookup = inventory.lookup(top);
         let found = key_files::search(&lookup, top);
+        self.reached.add_search(top, &lookup, &found);
+        for path in found.state_files {
+            if let Some(file) = Unreadable::at(&path) {
+                self.gaps.push(message!("{file}"));
+            } else if let Some(stored) = file_metadata(&path) {
+                let readers = Readers::of(&stored);
+                self.files.push(StateFile { path, readers });
+            }
+        }
+
         self.found_key_files.extend(found.key_files);
         self.gaps.extend(found.directory_errors);
         self.gaps.extend(found.key_file_errors);

@@ -22,9 +22,14 @@ use crate::error::Result;
 use crate::keys::key_provider::{costs, selection};
 use crate::keys::state::drift::changed_context;
 use crate::keys::team::contents::Contents;
+use crate::keys::team::contents::MAXIMUM_GENERATIONS;
 use crate::keys::team::error::refused;
 use crate::keys::team::member::{Holder, Member, NamedKey};
 use crate::keys::team::{recovery, replaced};
+use crate::opentofu::state_resolution::state_list::StateList;
+
+/// A member must be removable even if scheduled rotations have nearly filled the key file.
+const RESERVED_GENERATIONS: usize = 100;
 
 impl TeamKey<'_> {
     /// Creates the file. The keys of the `recovery` block become recovery keys too. An existing
@@ -63,6 +68,7 @@ impl TeamKey<'_> {
         self.add_members(&mut draft, members)?;
         self.add_recovery_keys(&mut draft.contents, &recovery)?;
         let outcome = self.commit(&lock, &Contents::default(), &draft)?;
+        StateList::create(self.path())?;
         Ok(self.with_resolved_keys(outcome, members))
     }
 
@@ -110,7 +116,16 @@ impl TeamKey<'_> {
     /// If the file cannot be unlocked or written, or a member that is a key provider has changed or
     /// is unreachable.
     pub fn rotate(&self) -> Result<Outcome> {
-        self.edit(|draft| self.start_generation(draft, Vec::new()))
+        self.edit(|draft| {
+            if draft.contents.generations.len() + RESERVED_GENERATIONS >= MAXIMUM_GENERATIONS {
+                return Err(refused(message!(
+                    "{} keeps its last {RESERVED_GENERATIONS} generations for removals",
+                    self.block.name(),
+                    help = "to drop the history, move it and keyhost.hcl to another directory, run `keyhost team init`, and rekey with `--migrate-from` and the old key file"
+                )));
+            }
+            self.start_generation(draft, Vec::new())
+        })
     }
 
     fn edit(&self, change: impl FnOnce(&mut Draft) -> Result<()>) -> Result<Outcome> {

@@ -14,7 +14,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
 
-use keyhost_secrets::message::{Message, message, shell_word};
+use keyhost_secrets::message::{Message, message};
 
 use super::TeamKey;
 use super::key_files::{read_all, top_of};
@@ -103,30 +103,9 @@ impl TeamKey<'_> {
         }
     }
 
-    /// A warning for each other key file whose current secret this file gives to more members.
-    ///
-    /// # Errors
-    /// If this key file cannot be read.
-    pub fn exposed_files(&self) -> Result<Vec<Message>> {
-        let own = [(canonical(self.path()), KeyFile::read(self.path())?.contents)];
-
-        let mut warnings: Vec<Message> = Vec::new();
-        for (path, contents) in self.search_other_files().files {
-            if let Some(warning) = exposure(&path, &contents, &own) {
-                // Only a state shows which configuration and variables select that file.
-                warnings.push(warning.help(format!(
-                    "if {} encrypts states of its own, give it a new secret before you push this change; `keyhost status {}` prints the commands",
-                    shown(&path),
-                    shell_word(&shown(&directory_of(&path)))
-                )).help("if it is only a copy for reading, update it"));
-            }
-        }
-        Ok(warnings)
-    }
-
     /// A warning if the key file exists, and is a copy of another: they have any generation in
     /// common, current or not. [`TeamKey::create`] reports a file that cannot be read.
-    pub fn copy_warning(&self) -> Option<Message> {
+    pub fn shared_secret(&self) -> Option<Message> {
         let own = KeyFile::read(self.path()).ok()?;
         let others = self.search_other_files().files;
         let (other, _) = others
@@ -139,7 +118,7 @@ impl TeamKey<'_> {
             shown(&other),
             help = "if this is a new environment without states, delete {} and repeat this command",
             own.name
-        ))
+        ).help("to keep the key file, and write only the guards, run `keyhost init`"))
     }
 }
 

@@ -12,13 +12,18 @@ use keyhost_secrets::message::{Explain, Message, message};
 use memchr::memmem;
 
 use crate::error::{Error, UnitError};
+use crate::keys::key_provider::KeyProviders;
 use crate::keys::team::contents::Contents;
 use crate::keys::team::copies;
 use crate::keys::team::file::{HEADER, KeyFile};
+use crate::keys::team::file_of_states;
+use crate::keys::team::metadata::GenerationRef;
+use crate::opentofu::state_resolution::backend::has_state_name;
 use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::lookup::Lookup;
-use crate::opentofu::state_resolution::tree::Listing;
-use crate::paths::{canonical, repository};
+use crate::opentofu::state_resolution::resolver::file_metadata;
+use crate::opentofu::state_resolution::tree::{Listing, Tree};
+use crate::paths::{argument, canonical, identity, repository, shown};
 
 /// Leaves room for a byte order mark or a conflict marker before the header.
 const HEAD_LENGTH: u64 = 64;
@@ -28,8 +33,10 @@ const HEAD_LENGTH: u64 = 64;
 pub(super) struct Found {
     pub(super) key_files: Vec<PathBuf>,
     pub(super) configs: Vec<PathBuf>,
-    /// Every `*.tfstate`, whether or not a backend names it.
+    /// The states and backups, by their names or their envelopes, whether or not a backend has them.
     pub(super) state_files: Vec<PathBuf>,
+    /// The other repositories, which were not searched.
+    pub(super) repositories: Vec<PathBuf>,
     /// Why there may be other files of any kind.
     pub(super) directory_errors: Vec<Message>,
     /// Why there may be other key files.
@@ -56,7 +63,11 @@ fn search_with(lookup: &Lookup, top: &Path, ignored: &HashSet<PathBuf>) -> Found
     let mut pending = vec![top.clone()];
     while let Some(directory) = pending.pop() {
         let mut listing = match Listing::read(&directory) {
-            Ok(listing) if directory != top && (listing.is_download() || listing.is_repository) => {
+            Ok(listing) if directory != top && listing.is_download() => continue,
+            Ok(listing) if directory != top && listing.is_repository => {
+                found
+                    .repositories
+                    .extend(is_included(&directory).then_some(directory));
                 continue;
             }
             // A home directory inside the checkout has the copies of earlier key files.
@@ -77,13 +88,19 @@ fn search_with(lookup: &Lookup, top: &Path, ignored: &HashSet<PathBuf>) -> Found
                 continue;
             }
 
-            match has_header(&path) {
+            let is_named_state = has_state_name(&path.to_string_lossy());
+            match read_head(&path) {
                 _ if path.ends_with(FILE_NAME) && is_included(&path) => found.configs.push(path),
-                Ok(true) if is_included(&path) => found.key_files.push(canonical(&path)),
+                Ok(head) if has_header(&head) && is_included(&path) => {
+                    found.key_files.push(canonical(&path));
+                }
                 Err(error) if has_extension("team") => {
                     found.key_file_errors.extend(unreadable(&path, error));
                 }
-                _ if has_extension("tfstate") && is_included(&path) => found.state_files.push(path),
+                Ok(head) if is_envelope(&head) && is_included(&path) => {
+                    found.state_files.push(path)
+                }
+                _ if is_named_state && is_included(&path) => found.state_files.push(path),
                 _ => {}
             }
         }
@@ -93,6 +110,32 @@ fn search_with(lookup: &Lookup, top: &Path, ignored: &HashSet<PathBuf>) -> Found
     found.key_files.sort();
     found.key_files.dedup();
     found
+}
+
+/// Names the key file that an encrypted `file` needs, if the states of `providers` have another key.
+pub fn other_owner(providers: &KeyProviders<'_>, file: &Path) -> Option<Message> {
+    let generation = GenerationRef::of(&file_metadata(file)?)?;
+    let has_generation = |path: &Path| {
+        let contents = KeyFile::read(path).ok()?.contents;
+        contents.has(&generation).then_some(contents)
+    };
+    if file_of_states(providers).is_some_and(|own| has_generation(&own).is_some()) {
+        return None;
+    }
+
+    let tree = Tree::read(&top_of(&canonical(providers.config.directory())));
+    let (path, contents) = tree
+        .key_files()
+        .find_map(|path| Some((path.clone(), has_generation(&path)?)))?;
+
+    let config = path.with_file_name(FILE_NAME);
+    let is_own_config = providers.config.file().map(identity).as_ref() == Some(&config);
+    let advice = if config.is_file() && !is_own_config {
+        format!("repeat the command with `--config {}`", argument(&config))
+    } else {
+        "repeat the command with the configuration, workspace or variables that select that key file".to_owned()
+    };
+    Some(contents.name_as_owner(&shown(&path)).help(advice))
 }
 
 /// Where to search for the key files that are related to an absolute directory. Outside a
@@ -135,11 +178,20 @@ pub(super) fn read_all(
     files
 }
 
-fn has_header(path: &Path) -> io::Result<bool> {
+fn read_head(path: &Path) -> io::Result<Vec<u8>> {
     let mut head = Vec::new();
     // Opening a pipe would block.
     if path.try_exists()? && path.is_file() {
         File::open(path)?.take(HEAD_LENGTH).read_to_end(&mut head)?;
     }
-    Ok(memmem::find(&head, HEADER.as_bytes()).is_some())
+    Ok(head)
+}
+
+fn has_header(head: &[u8]) -> bool {
+    memmem::find(head, HEADER.as_bytes()).is_some()
+}
+
+/// `-state=FILE` can give an encrypted state any name.
+fn is_envelope(head: &[u8]) -> bool {
+    head.starts_with(br#"{"serial":"#) && memmem::find(head, br#","lineage":""#).is_some()
 }

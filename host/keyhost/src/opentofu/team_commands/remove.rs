@@ -21,6 +21,13 @@ const ASK_ANOTHER: &str = "have a member who stays run this command";
 pub type Confirm<'a> = &'a dyn Fn(&[String]) -> bool;
 
 impl TeamKey<'_> {
+    /// Lets [`TeamKey::remove`] remove the last recovery key.
+    #[must_use]
+    pub fn allow_no_recovery(mut self, is_allowed: bool) -> Self {
+        self.allows_no_recovery = is_allowed;
+        self
+    }
+
     /// Removes members and recovery keys by name, fingerprint or address, and starts a generation.
     ///
     /// # Errors
@@ -38,6 +45,16 @@ impl TeamKey<'_> {
             .extract_if(.., |member| is_removed(member.holder.id()))
             .collect();
         contents.recovery.retain(|key| !is_removed(key.id()));
+        if contents.recovery.is_empty()
+            && !file.contents.recovery.is_empty()
+            && !self.allows_no_recovery
+        {
+            return Err(refused(message!(
+                "no recovery key would be left",
+                help = "first add another with `keyhost team add --recovery FILE`; to do without one, pass --allow-no-recovery"
+            )));
+        }
+
         let departure = self.departure(&leaving, &contents, confirm)?;
 
         // Unlock the file only through a member that stays. A departing provider may be

@@ -6,6 +6,7 @@
 //! retirement:
 //!
 //! - a state that is not on the current generation, or cannot be read;
+//! - a line of the key file's list of states for which no state was [reached](super::unreached);
 //! - a *gap*, which is evidence that the search may have missed a state;
 //! - a fallback that accepts data from outside the team, with which forgery would stay possible.
 //!
@@ -16,7 +17,7 @@
 //!
 //! 1. [`Retirement::require_complete`] for each directory that it searches.
 //! 2. [`Retirement::examine`], in `modules`, for each module. `state` judges each of its states.
-//! 3. [`Retirement::examine_files`], in `loose_files`, for the state files that remain.
+//! 3. [`Retirement::examine_files`], in `loose_files`, for the remaining state files and the list.
 //! 4. [`Retirement::check`], then any removal of fallbacks, and [`Retirement::finish`].
 //!
 //! A *neighbour* is a module in the repository that does not use keyhost. Its state could still
@@ -32,11 +33,12 @@ use std::path::{Path, PathBuf};
 
 use keyhost_config::Config;
 use keyhost_config::lookup::{FILE_NAME, relative};
-use keyhost_secrets::message::{Message, message, shell_word};
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::shown_text::sanitize;
 
 use super::changes::Outcome;
 use super::draft::{Draft, Lock};
+use super::unreached::Reached;
 use super::{TeamKey, history};
 use crate::error::{Error, Result};
 use crate::git;
@@ -46,7 +48,9 @@ use crate::keys::team::metadata::GenerationRef;
 use crate::opentofu::inventory::users::SelectedFile;
 use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::lookup::Lookup;
-use crate::paths::{canonical, identity, module_name, repository, shown};
+use crate::opentofu::state_resolution::state_list::StateList;
+use crate::paths::argument;
+use crate::paths::{canonical, identity, module_name, repository};
 
 /// A retirement in progress. It holds the key file's write lock.
 pub struct Retirement<'a> {
@@ -62,6 +66,9 @@ pub struct Retirement<'a> {
     /// The number of existing states that are configured with this key file.
     states: usize,
     empty_locations: usize,
+    /// The key file's list of states, as the retirement found it.
+    list: Option<StateList>,
+    reached: Reached,
     /// If each workspace has its own key file, the local states that this file's workspace would
     /// have, but that this checkout lacks.
     absent_local_states: Vec<Message>,
@@ -84,6 +91,8 @@ impl<'a> TeamKey<'a> {
             fallbacks: Vec::new(),
             states: 0,
             empty_locations: 0,
+            list: StateList::read(self.path())?,
+            reached: Reached::default(),
             absent_local_states: Vec::new(),
         })
     }
@@ -106,6 +115,11 @@ impl Retirement<'_> {
     /// use the key file without being found.
     pub fn is_in_repository(directory: &Path) -> bool {
         repository(&canonical(directory)).is_some()
+    }
+
+    /// Whether a search of the repository at `top` would leave out `directory`.
+    pub fn is_in_other_repository(directory: &Path, top: &Path) -> bool {
+        repository(&canonical(directory)) != repository(&canonical(top))
     }
 
     /// Blocks the retirement if a directory that will be searched may lack some of its modules.
@@ -185,8 +199,8 @@ impl Retirement<'_> {
         format!(
             "if only the modules in {} use this key, run the command again with `--config {} {}`",
             module_name(&directory),
-            shell_word(&shown(&directory.join(FILE_NAME))),
-            shell_word(&shown(&directory))
+            argument(&directory.join(FILE_NAME)),
+            argument(&directory)
         )
     }
 
@@ -202,7 +216,7 @@ impl Retirement<'_> {
 
 /// The advice for a module with a retired state.
 pub fn recovery_advice(module: &Path) -> String {
-    let module = shell_word(&shown(module));
+    let module = argument(module);
     format!("review the retired state, then run `keyhost rekey --allow-retired {module}`")
 }
 

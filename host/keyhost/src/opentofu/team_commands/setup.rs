@@ -22,6 +22,7 @@ use super::new_member::NewMember;
 use super::var_files::overriding_file;
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::class::Class;
 use crate::keys::team::error::refused;
 use crate::keys::team::keys::Key;
 use crate::opentofu::state_resolution::environment::Environment;
@@ -151,6 +152,22 @@ pub fn is_convertible(providers: &KeyProviders<'_>) -> bool {
             let address = target.methods[0].method.key_provider();
             address.is_some_and(|address| providers.blocks.is_age(address))
         })
+}
+
+/// The addresses of those `members` whose key comes from a passphrase, and not from a service.
+pub fn passphrases(providers: &KeyProviders<'_>, members: &[NewMember]) -> Vec<String> {
+    let is_derived = |id: &String| {
+        let class = id
+            .parse()
+            .ok()
+            .and_then(|address| providers.blocks.class(&address));
+        matches!(class, Some(Class::Recipe | Class::Revealing))
+    };
+    members
+        .iter()
+        .map(NewMember::id)
+        .filter(is_derived)
+        .collect()
 }
 
 /// Notes on how converting the configuration at `path` to a team key can affect the rest of the

@@ -6,16 +6,16 @@ use std::iter;
 use std::path::{Path, PathBuf};
 
 use keyhost_config::inputs::Inputs;
-use keyhost_config::target::TargetName;
 use keyhost_config::{Config, Context};
 use keyhost_secrets::message::message;
 
 use super::key_files::{read_all, top_of};
-use super::{NewMember, TeamKey, file_of_block};
+use super::{NewMember, TeamKey};
 use crate::error::Result;
 use crate::keys::team::contents::Contents;
 use crate::keys::team::error::refused;
 use crate::keys::team::file::KeyFile;
+use crate::keys::team::file_of_states;
 use crate::keys::team::member::{Holder, Member};
 use crate::keys::team::recovery;
 use crate::opentofu::state_resolution::environment::Environment;
@@ -76,12 +76,7 @@ impl TeamKey<'_> {
 
     /// The key file of a configuration's states.
     pub(super) fn file_of(&self, config: &Config) -> Option<PathBuf> {
-        let providers = self.providers.for_config(config);
-        let address = providers.blocks.team_of(&TargetName::State)?;
-        file_of_block(&providers, &address)
-            .ok()?
-            .canonicalize()
-            .ok()
+        file_of_states(&self.providers.for_config(config)).filter(|path| path.exists())
     }
 
     /// Refuses to drop a key that a `recovery` block lists, since every later write would fail.

@@ -17,6 +17,7 @@ use keyhost_secrets::message::message;
 use super::merge::plan::Plan;
 use super::{TeamKey, changes, history};
 use crate::error::{Error, Result};
+use crate::git;
 use crate::keys::team::contents::Contents;
 use crate::keys::team::error::{TeamError, refused};
 use crate::keys::team::file::KeyFile;
@@ -25,6 +26,15 @@ use crate::keys::team::member::{Holder, Member};
 const MAXIMUM_CAUSES: usize = 10;
 
 impl TeamKey<'_> {
+    /// The contents and name of the version with which to compare the file by default: that of the
+    /// remote's default branch, or else of the current commit.
+    ///
+    /// # Errors
+    /// If Git cannot read it.
+    pub fn committed_version(&self) -> Result<Option<(Vec<u8>, String)>> {
+        git::key_file::read_trusted(self.path()).map_err(refused)
+    }
+
     /// Unlocks and authenticates the file. If `base` gives the contents and name of a trusted
     /// earlier version, also checks the changes since that version, and describes them.
     ///
@@ -56,6 +66,20 @@ impl TeamKey<'_> {
         match unlock() {
             // An invalid update may have dropped this user's key. That must not hide the cause.
             Err(Error::Team(TeamError::Locked { .. })) if !causes.is_empty() => {}
+            // A reviewer who is no member can still see what the update claims to change.
+            Err(error @ Error::Team(TeamError::Locked { .. })) => {
+                let changes = changes::describe(&base.contents, &file.contents);
+                if changes.is_empty() {
+                    return Err(error);
+                }
+                return Err(refused(message!(
+                    "you cannot unlock {}, so these changes since {} are not authenticated",
+                    file.name,
+                    base.name,
+                    causes = changes,
+                    help = "have a member run `keyhost team verify`"
+                )));
+            }
             result => result?,
         }
         if !causes.is_empty() {

@@ -65,30 +65,33 @@ impl Installed {
 
     /// The case file that was published with the release or, for a local component, the case file
     /// next to the component's file. Like the suite, this does not trust a symbolic link there.
-    fn cases(&self, previous: &ComponentConfig) -> Option<PathBuf> {
+    fn cases(&self, previous: &ComponentConfig) -> anyhow::Result<Option<PathBuf>> {
         if previous.source.is_none() {
             let beside = previous.path.with_extension("compliance.toml");
-            return (previous.official.is_none() && beside.is_file() && !beside.is_symlink())
-                .then_some(beside);
+            return Ok(
+                (previous.official.is_none() && beside.is_file() && !beside.is_symlink())
+                    .then_some(beside),
+            );
         }
 
         let cases = downloaded_cases("installed", published_cases(previous))?;
-        self.staged.save_cases(&cases).ok()
+        cases
+            .map(|cases| self.staged.save_cases(&cases))
+            .transpose()
     }
 }
 
-/// The case file of the "new" or "installed" `release`, if it has one. A failed download is only a
-/// warning, because the upgrade check may have enough else to compare.
+/// The case file of the "new" or "installed" `release`, if it has one.
 fn downloaded_cases(
     release: &str,
     download: keyhost_oci::Result<Option<Vec<u8>>>,
-) -> Option<Vec<u8>> {
-    download.unwrap_or_else(|error| {
-        stderr::warning(&message!(
-            "cannot download the {release} release's case file, so the upgrade check runs without it",
-            cause = error
-        ));
-        None
+) -> Result<Option<Vec<u8>>, Message> {
+    download.map_err(|error| {
+        message!(
+            "cannot download the {release} release's case file for the upgrade check, so nothing was added",
+            cause = error,
+            help = "try again; otherwise pass --skip-upgrade-check, then run `keyhost status` before you commit"
+        )
     })
 }
 
@@ -192,11 +195,11 @@ fn compare_releases(
     // blocks, and its outcome is `Skipped` if it has too little to compare.
     let cases = match &command.cases {
         Some(path) => Some(path.clone()),
-        None => downloaded_cases("new", new.artifact.cases())
+        None => downloaded_cases("new", new.artifact.cases())?
             .map(|cases| new.staged.save_cases(&cases))
             .transpose()?,
     };
-    let old_cases = installed.cases(previous).or(cases.clone());
+    let old_cases = installed.cases(previous)?.or(cases.clone());
 
     let mut flags = Compliance::with_defaults(&new.staged.path)?;
     flags.mock.clone_from(&command.mock);

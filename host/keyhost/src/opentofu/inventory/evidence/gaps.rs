@@ -69,6 +69,16 @@ impl Evidence<'_> {
         self.other_locations_gap(locations, cause, self.suggest_completion())
     }
 
+    /// Like [`Self::incomplete_gap`], for an undeclared module whose block leaves its location open.
+    pub(super) fn open_block_gap(&self, locations: &[Location], cause: String) -> Gap {
+        let mut suggestion = self.suggest_completion();
+        suggestion.may_have_one_location = locations.len() == 1
+            && self.backend_files.is_empty()
+            && !suggestion.omits_own_location
+            && suggestion.is_more_than_label();
+        self.other_locations_gap(locations, cause, suggestion)
+    }
+
     fn other_locations_gap(
         &self,
         locations: &[Location],

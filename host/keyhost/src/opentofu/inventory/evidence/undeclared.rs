@@ -63,7 +63,7 @@ impl Evidence<'_> {
                 return Err(self.unknown_location(cause, suggestion).into());
             }
             (Inferred::Unknown { cause } | Inferred::OneOfSeveral { cause, .. }, _) => {
-                file_gap.or_else(|| Some(self.incomplete_gap(&locations, cause)))
+                file_gap.or_else(|| Some(self.open_block_gap(&locations, cause)))
             }
             (Inferred::Only(_), None) => file_gap,
             // The block was probably edited after `tofu init`, and opening the saved location fails

@@ -21,12 +21,12 @@ use keyhost_secrets::message::Explain;
 use memchr::memmem;
 
 use super::{LIST_WORKSPACES, Module};
-use crate::error::{Result, TofuError};
+use crate::error::{Result, TofuError, UnitError};
 use crate::opentofu::agent::BackendType;
 use crate::opentofu::runner::messages::{self, LISTING_DENIED, NO_WORKSPACES};
 use crate::opentofu::runner::scratch::disposable_directory;
 use crate::opentofu::state_resolution::gap::{Gap, Sign};
-use crate::paths::canonical;
+use crate::paths::{canonical, is_absent};
 
 /// Stands for any workspace but the default one.
 const PLACEHOLDER: &str = "WORKSPACE";
@@ -56,15 +56,12 @@ impl Module<'_> {
     /// the search for states left in `location.gap`, such as a local state that the checkout lacks.
     pub(crate) fn list_workspaces(&self) -> Result<(Vec<String>, Option<Gap>)> {
         let default = vec![workspace::DEFAULT.to_owned()];
-        let local_directory = self.location.site.backend.workspace_directory();
-        let listing = match local_directory.map(Path::try_exists) {
-            // The local backend keeps its other workspaces in that directory, so there are none.
-            Some(Ok(false)) => Some(WorkspaceList {
-                names: default.clone(),
-                is_denied: false,
-            }),
-            _ => self.ask_for_workspaces()?,
+        let backend = &self.location.site.backend;
+        let listing = match backend.workspace_directory() {
+            Some(directory) => Some(self.list_directory(directory)?),
+            None => self.ask_for_workspaces()?,
         };
+
         let Some(list) = listing else {
             self.track_empty_workspaces();
             return Ok((default, self.location.gap.clone()));
@@ -73,7 +70,7 @@ impl Module<'_> {
         // A remote backend lists another workspace only if that has a state, and a denied listing
         // may hide one. A local workspace is only a directory, which proves nothing.
         let has_only_default = list.names.len() == 1 && !list.is_denied;
-        if local_directory.is_some() || has_only_default {
+        if backend.is_local() || has_only_default {
             self.track_empty_workspaces();
         }
 
@@ -84,13 +81,36 @@ impl Module<'_> {
             }
         }
 
-        // If the bucket cannot be listed, the user has to declare the workspaces, and keyhost takes
-        // that list as complete. There is room for one gap, so this one replaces the location's.
-        if list.is_denied && self.location.workspaces.is_empty() {
-            let gap = Gap::new(self.location.site.source(), Sign::UnlistedWorkspaces);
+        // If the backend's list may be incomplete, the user has to declare the workspaces, and
+        // keyhost takes those as complete. There is room for one gap, so this one replaces the
+        // location's.
+        let setting = backend.hides_workspaces();
+        if (list.is_denied || setting.is_some()) && self.location.workspaces.is_empty() {
+            let gap = Gap::new(
+                self.location.site.source(),
+                Sign::UnlistedWorkspaces { setting },
+            );
             return Ok((names, Some(gap)));
         }
         Ok((names, self.location.gap.clone()))
+    }
+
+    /// `tofu workspace list` would omit a local workspace whose directory is a symbolic link.
+    fn list_directory(&self, directory: &Path) -> Result<WorkspaceList> {
+        if let Err(error) = fs::read_dir(directory)
+            && !is_absent(&error)
+        {
+            return Err(UnitError::unreadable(directory, &error).into());
+        }
+
+        let mut names = self.location.site.backend.local_workspaces();
+        // A directory can be named after the default workspace, which is not kept there.
+        let mut seen = BTreeSet::new();
+        names.retain(|name| seen.insert(name.clone()));
+        Ok(WorkspaceList {
+            names,
+            is_denied: false,
+        })
     }
 
     /// Turns on [`Self::note_empty`] for a declared location, which should have a state. A missing
@@ -212,8 +232,8 @@ impl Module<'_> {
         let selected = self.launch.environment.workspace(&site.working);
 
         let mut names = self.location.workspaces.clone();
-        // The `s3` backend hides a denied listing, which would omit even the selected workspace.
-        if site.backend.kind == "s3" && selected != workspace::DEFAULT {
+        // `s3` hides a denied listing, and Consul omits the keys that a token may not read.
+        if !site.backend.is_local() && selected != workspace::DEFAULT {
             names.push(selected);
         }
         names

@@ -11,7 +11,7 @@ use keyhost_config::lookup::relative;
 use keyhost_config::module::guard_files;
 use keyhost_config::outline::{Outline, files_with_encryption};
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::{Message, message, shell_word};
+use keyhost_secrets::message::{Message, message};
 
 use super::{FILE_NAME, has_other_settings, has_outside_comments, is_active, own_method};
 use crate::opentofu::agent::Agent;
@@ -21,6 +21,7 @@ use crate::opentofu::state_resolution::lookup::Origin;
 use crate::opentofu::state_resolution::neighbour::is_neighbouring_site;
 use crate::opentofu::state_resolution::resolver::Unit;
 use crate::opentofu::state_resolution::tree::{Listing, STACK_DIRECTORY, STACK_FILE, Tree};
+use crate::paths::argument;
 use crate::paths::{canonical, module_name, repository, shown};
 
 /// Why a state could be written unencrypted. The paths are absolute.
@@ -109,7 +110,7 @@ impl Unguarded {
                     "no guard stops tofu and Terraform from writing an unencrypted state in {}",
                     module_name(module),
                     help = "run `keyhost init --print guard > {}`, and commit that file",
-                    shell_word(&shown(&path))
+                    argument(&path)
                 );
                 match guard_files(module).iter().find(|file| **file != path) {
                     Some(twin) => message.help(format!("delete {}, which hides it", shown(twin))),

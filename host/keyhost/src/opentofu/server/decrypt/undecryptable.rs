@@ -19,12 +19,13 @@ use keyhost_config::lookup::{FILE_NAME, relative_to};
 use keyhost_config::outline::{Outline, OwnMethod};
 use keyhost_config::target::TargetName;
 use keyhost_config::template::quote;
-use keyhost_secrets::message::{Message, message, shell_word};
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::shown_text::{self, sanitize};
 
 use super::kind_of_data;
 use crate::error::{Error, failure};
 use crate::keys::key_provider::metadata::{MetadataError, StoredMetadata, listed};
+use crate::keys::key_provider::selection::writer;
 use crate::keys::overridden;
 use crate::keys::team::copies::KeptCopy;
 use crate::keys::team::error::TeamError;
@@ -36,6 +37,7 @@ use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::server::call::ResolvedCall;
 use crate::opentofu::state_resolution::neighbour;
 use crate::opentofu::state_resolution::resolver::module_suffix;
+use crate::paths::argument;
 use crate::paths::{canonical, shown};
 
 pub(super) struct Cause {
@@ -227,12 +229,12 @@ impl Undecryptable<'_> {
                 .help(neighbour::advice(unit.site.source()));
         }
 
-        // Another key file has the state's generation, so the module may have been moved. `cause`
-        // adopts the advice of `moved`.
+        // Another key file has the state's generation, so the module may have been moved. That
+        // replaces the causes, which suspect a forgery.
         if self.has_other_key()
             && let Some(moved) = self.other_team().or_else(|| self.parent_team())
         {
-            return message.without_help().cause(&moved);
+            return Message::new(message.summary()).cause(&moved);
         }
         if let Some(advice) = self.lost_conversion() {
             return message.without_help().help(advice);
@@ -281,6 +283,16 @@ impl Undecryptable<'_> {
         if !message.advice().is_empty() {
             return message;
         }
+        // The key file has authenticated the metadata, so its key is the right one.
+        let has_generation = self
+            .candidates
+            .iter()
+            .any(|stored| GenerationRef::of(stored).is_some());
+        let has_tried_first = matches!(self.errors().next(), Some(Error::Method(_)));
+        if has_generation && has_tried_first && self.has_only_team_key() {
+            return message.help("the key file has this state's key, so the state or the method's `aad` has changed; see docs/guide/recovery.md#a-damaged-state");
+        }
+
         let message = message.help("check the passphrase or key; if it was changed, add the old method as a fallback, or run `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module");
 
         // A method that got a key cannot tell whether that key is wrong or the data is damaged.
@@ -291,6 +303,13 @@ impl Undecryptable<'_> {
         message.help(
             "if whoever last wrote the state cannot decrypt it either, it may be damaged; see docs/guide/recovery.md#a-damaged-state",
         )
+    }
+
+    /// A chain may combine the team key with a passphrase, which can be wrong.
+    fn has_only_team_key(&self) -> bool {
+        let providers = self.session.providers();
+        writer(providers, &TargetName::State)
+            .is_some_and(|address| providers.blocks.is_team(&address))
     }
 
     /// For a state that has yet to be migrated. It is expected to lack keyhost's metadata, so this
@@ -355,25 +374,27 @@ impl Undecryptable<'_> {
         let generation = self.candidates.iter().find_map(GenerationRef::of)?;
         let config_directory = self.session.identity().parent()?;
         let above = config_directory.parent()?;
-        let file = self.file_with(&generation, |directory| above.starts_with(directory))?;
-        Some(message!(
-            "{} has that generation",
-            shown(&file),
-            help = "if you moved the module or gave it its own key, run `keyhost rekey --migrate-from parent {}`",
-            shell_word(&shown(self.resolved.unit.site.source()))
-        ))
+        let (_, owner) = self.file_with(&generation, |directory| above.starts_with(directory))?;
+        Some(owner.help(format!("if you moved the module or gave it its own key, run `keyhost rekey --migrate-from parent {}`",
+            argument(self.resolved.unit.site.source())
+        )))
     }
 
-    /// A `*.team` file in the selected directories of the repository that lists a generation.
+    /// A `*.team` file in the selected directories of the repository that lists a generation, and
+    /// the message that names it.
     fn file_with(
         &self,
         generation: &GenerationRef,
         is_selected: impl Fn(&Path) -> bool,
-    ) -> Option<PathBuf> {
+    ) -> Option<(PathBuf, Message)> {
         let tree = self.resolved.lookup.tree();
         tree.key_files()
             .filter(|path| path.parent().is_some_and(&is_selected))
-            .find(|path| KeyFile::read(path).is_ok_and(|file| file.contents.has(generation)))
+            .find_map(|path| {
+                let contents = KeyFile::read(&path).ok()?.contents;
+                let owner = contents.name_as_owner(&shown(&path));
+                contents.has(generation).then_some((path, owner))
+            })
     }
 
     /// Names another key file that lists the state's generation.
@@ -386,26 +407,22 @@ impl Undecryptable<'_> {
 
         let module = self.resolved.unit.site.source();
         // The key files above the module are its own, or those that `--migrate-from parent` tries.
-        let file = self.file_with(&generation, |directory| !module.starts_with(directory))?;
+        let (file, owner) =
+            self.file_with(&generation, |directory| !module.starts_with(directory))?;
 
         if file.with_file_name(FILE_NAME).is_file() {
-            return Some(message!(
-                "{} has that generation",
-                shown(&file),
-                help = "if you moved the module, run `keyhost rekey --migrate-from {} {}`",
-                shell_word(&shown(&file)),
-                shell_word(&shown(module))
-            ));
+            return Some(owner.help(format!(
+                "if you moved the module, run `keyhost rekey --migrate-from {} {}`",
+                argument(&file),
+                argument(module)
+            )));
         }
 
         let from_config = relative_to(&canonical(self.session.path().parent()?), &file);
         let literal = |text: &str| quote(&sanitize(text));
-        Some(message!(
-            "{} has that generation",
-            shown(&file),
-            help = "if you moved the module, add a `key_provider \"team\"` block with `file = {}` and `encrypted_metadata_alias = {}`, and make its method the state's fallback until you have run `keyhost rekey`",
+        Some(owner.help(format!("if you moved the module, add a `key_provider \"team\"` block with `file = {}` and `encrypted_metadata_alias = {}`, and make its method the state's fallback until you have run `keyhost rekey`",
             literal(&from_config.to_string_lossy()),
             literal(alias)
-        ))
+        )))
     }
 }

@@ -17,7 +17,7 @@ use std::slice;
 
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::{Explain, message};
+use keyhost_secrets::message::Explain;
 
 use super::doubts::{DoubtKind, Doubts};
 use super::proof::{self, Proof};
@@ -32,12 +32,12 @@ use crate::opentofu::agent::protocol::{Call, Role};
 use crate::opentofu::agent::secrets::check_hidden;
 use crate::opentofu::agent::selection_log::log_selection;
 use crate::opentofu::agent::{Agent, Options};
+use crate::opentofu::server::destination;
 use crate::opentofu::server::plan_location::{self, LocationRecord};
 use crate::opentofu::server::writes::{creates_missing_state, writes, written_backend};
 use crate::opentofu::state_resolution::backend::Backend;
 use crate::opentofu::state_resolution::caller::Caller;
 use crate::opentofu::state_resolution::command_line::CommandLine;
-use crate::opentofu::state_resolution::download::Download;
 use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::resolver::Unit;
 
@@ -135,16 +135,21 @@ impl CommandCheck<'_> {
         // `exec` hides secret `TF_VAR_…` values. Whether or not `tofu` encrypts anything, it must
         // not use the module's default in place of one.
         check_hidden(agent, &unit.site.working, line, self.theirs)?;
-        warn_if_unlisted(agent, unit, line);
-
         let Some(backend) = written_backend(unit, self.caller) else {
             return Ok(());
         };
-        self.warn_about_unkept_key(&backend);
-        match self.action(&backend) {
-            Some(action) => self.check_key(session.providers(), &backend, action),
-            None => Ok(()),
+        let Some(action) = self.action(&backend) else {
+            return Ok(());
+        };
+
+        destination::check_access(unit, line)?;
+        self.check_key(session.providers(), &backend, action)?;
+
+        // `rekey` lists a location once it has found a state there.
+        if self.is_run_by_keyhost {
+            return Ok(());
         }
+        destination::list_location(agent, unit, self.caller, self.theirs)
     }
 
     /// `None` if the command encrypts nothing, not even the empty state that opening may create.
@@ -252,30 +257,6 @@ impl CommandCheck<'_> {
             || proof::of_state(agent, unit, backend, self.theirs, line),
         )
     }
-
-    /// With `-lock=false`, `tofu` decrypts a local state again before it saves it, and may get
-    /// another key unless the agent has kept the configuration of its first call.
-    fn warn_about_unkept_key(&self, backend: &Backend) {
-        let reads_again = backend.is_local() && self.caller.command.writes_without_lock();
-        if reads_again && !self.is_run_by_keyhost && self.agent.running.of(self.caller).is_none() {
-            self.agent.warn_about_key(&message!(
-                "tofu may not save the state if you switch branches or change the key while it runs",
-                cause = "with -lock=false, tofu decrypts a local state again before it writes, and ignores a failure",
-                help = "remove -lock=false"
-            ));
-        }
-    }
-}
-
-/// Warns about a write with a team key to a Terragrunt unit that `rekey` will not find. A removed
-/// member could still read that state.
-fn warn_if_unlisted(agent: &Agent, unit: &Unit, command: &CommandLine) {
-    if (writes(unit, command) || command.creates_workspace())
-        && agent.session(&unit.loaded).has_team()
-        && let Some(warning) = unit.site.unlisted_unit(&agent.resolver.lookup)
-    {
-        agent.warn(&warning);
-    }
 }
 
 impl KeyProviders<'_> {
@@ -328,24 +309,14 @@ impl KeyProviders<'_> {
             .readings()
             .all(|reading| self.is_clear_without_location(&reading, &environment, addresses))
             && (!may_encrypt || self.odd_passphrase(address)?.is_none());
-        // Terragrunt runs `tofu` in a download directory. See `warn_if_unlisted`.
-        let may_be_unlisted =
-            caller.command.stores_data() && Download::containing(caller.directory()).is_some();
-        if is_clear && !may_be_unlisted {
+        if is_clear {
             return Ok(());
         }
 
         // Only an agent can find the location and a Terragrunt unit's source.
         let agent = Agent::new(options()?.context(self.config.context().clone()))?;
-        let unit = agent.resolve(&caller);
-        if !is_clear {
-            return check_inputs(&agent, &unit?, &caller, addresses, KeySource::Keyhost);
-        }
-
-        if let Ok(unit) = unit {
-            warn_if_unlisted(&agent, &unit, &caller.command);
-        }
-        Ok(())
+        let unit = agent.resolve(&caller)?;
+        check_inputs(&agent, &unit, &caller, addresses, KeySource::Keyhost)
     }
 
     /// Whether the caller's command is allowed, whatever backend it uses.
@@ -367,9 +338,9 @@ impl KeyProviders<'_> {
         let is_outdated = !caller.command.only_prints_state()
             && branch::outdated(self, addresses, tofu.module).is_some();
 
-        // These stand for `warn_about_unkept_key`, `plan_location::mismatch` and the check of a leftover
+        // These stand for `destination`, `plan_location::mismatch` and the check of a leftover
         // `TF_ENCRYPTION`, in that order.
-        let needs_location = caller.command.writes_without_lock()
+        let needs_location = destination::needs_check(self, &caller.command)
             || LocationRecord::of_plan(caller).is_some()
             || overridden::check(self).is_err();
         doubts.is_empty() && !is_outdated && !needs_location

@@ -13,11 +13,8 @@ use keyhost_secrets::file;
 use super::{Backend, STATE_FILE};
 use crate::keys::envelope::{Contents, is_encrypted};
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::opentofu::state_resolution::unreadable::Unreadable;
+use crate::opentofu::state_resolution::unreadable::{MAXIMUM_STATE_SIZE, Unreadable};
 use crate::paths::{canonical, is_absent};
-
-/// The maximum size of a local state that keyhost examines, in bytes.
-pub(crate) const MAXIMUM_STATE_SIZE: usize = 64 << 20;
 
 impl Backend {
     /// The file of a workspace's state, if this is the local backend.
@@ -30,6 +27,13 @@ impl Backend {
             workspace::DEFAULT => self.text("path")?.into(),
             _ => self.workspace_directory()?.join(workspace).join(STATE_FILE),
         })
+    }
+
+    /// The location that `-state=FILE` selects in place of this local one. `file` is absolute.
+    pub(crate) fn with_state_file(mut self, file: &Path) -> Self {
+        self.settings
+            .insert("path".to_owned(), file.to_string_lossy().into());
+        self
     }
 
     pub(crate) fn workspace_directory(&self) -> Option<&Path> {
@@ -48,7 +52,8 @@ impl Backend {
     pub(crate) fn local_workspaces(&self) -> Vec<String> {
         let mut names = vec![workspace::DEFAULT.to_owned()];
         if let Some(directory) = self.workspace_directory() {
-            names.extend(file_names(directory));
+            let is_workspace = |name: &String| !directory.join(name).is_file();
+            names.extend(file_names(directory).into_iter().filter(is_workspace));
         }
         names
     }
@@ -92,14 +97,8 @@ impl Backend {
     pub(crate) fn backups(&self, module: &Path) -> Vec<PathBuf> {
         let mut backups = Vec::new();
         for backend in [&Self::implicit(&canonical(module)), self] {
-            let workspaces = backend.local_workspaces().into_iter();
-            for state in workspaces.filter_map(|name| backend.state_path(&name)) {
-                let prefix = format!("{}.", state.file_name().unwrap_or_default().display());
-                for name in file_names(state.parent().unwrap_or(module)) {
-                    if name.starts_with(&prefix) && name.ends_with(".backup") {
-                        backups.push(lookup::relative(&state.with_file_name(name)));
-                    }
-                }
+            for workspace in backend.local_workspaces() {
+                backups.extend(backend.backups_of(&workspace));
             }
         }
 
@@ -107,9 +106,39 @@ impl Backend {
         backups.dedup();
         backups
     }
+
+    /// `STATE.backup`, and the `STATE.TIME.backup` that `tofu state` writes.
+    pub(crate) fn backups_of(&self, workspace: &str) -> Vec<PathBuf> {
+        let Some(state) = self.state_path(workspace) else {
+            return Vec::new();
+        };
+
+        let own = state.file_name().unwrap_or_default().to_string_lossy();
+        let is_backup = |name: &String| {
+            name.strip_prefix(&*own)
+                .and_then(|rest| rest.strip_suffix(".backup"))
+                .is_some_and(|time| {
+                    time.is_empty()
+                        || time
+                            .strip_prefix('.')
+                            .is_some_and(|time| time.parse::<u64>().is_ok())
+                })
+        };
+        file_names(state.parent().unwrap_or(&state))
+            .into_iter()
+            .filter(is_backup)
+            .map(|name| lookup::relative(&state.with_file_name(name)))
+            .collect()
+    }
 }
 
-/// Whether a file is encrypted, or `None` if it is not a readable state or plan.
+/// Whether a file is named like a state or its backup.
+pub(crate) fn has_state_name(name: &str) -> bool {
+    name.ends_with(".tfstate") || name.contains(".tfstate.") && name.ends_with(".backup")
+}
+
+/// Whether a file is encrypted, or `None` if it is not a readable state or plan. A check must also
+/// ask whether it is [`Unreadable`].
 pub(crate) fn is_file_encrypted(path: &Path) -> Option<bool> {
     is_encrypted(file::read(path, MAXIMUM_STATE_SIZE).ok()?).ok()
 }

@@ -60,8 +60,9 @@ impl Parser {
                     }
                 }
                 Some((name, None)) if vocabulary::takes_value(name) == Some(true) => {
-                    // Some old versions remove options such as `-no-color` before they look for
-                    // values.
+                    // The old parser removes `-no-color` before it looks for values, and Terragrunt
+                    // inserts that option wherever it likes.
+                    while self == Self::Old && arguments.next_if_eq(&"-no-color").is_some() {}
                     let value =
                         arguments.next_if(|next| self == Self::New || option(next).is_none());
                     parsed.add_option(name, value);

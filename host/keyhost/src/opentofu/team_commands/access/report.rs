@@ -33,6 +33,7 @@ use crate::keys::team::contents::Contents;
 use crate::keys::team::error::TeamError;
 use crate::keys::team::file::KeyFile;
 use crate::keys::team::metadata::Id;
+use crate::opentofu::state_resolution::state_list::StateList;
 use crate::opentofu::team_commands::Selector;
 use crate::paths::{repository, shown};
 
@@ -73,11 +74,12 @@ pub enum Step {
 }
 
 impl Access {
-    /// Reports the access of one or more people.
+    /// Reports the access of one or more people. `is_revoked` confirms that they have lost what
+    /// keyhost cannot examine: shared passphrases, and the states of lines with `*`.
     ///
     /// # Errors
     /// If no key file has recorded one of the names.
-    pub fn report(&self, who: &[Who]) -> Result<AccessReport> {
+    pub fn report(&self, who: &[Who], is_revoked: bool) -> Result<AccessReport> {
         let mut report = AccessReport::default();
         for gap in &self.gaps {
             push_new(&mut report.gaps, gap.clone());
@@ -124,7 +126,56 @@ impl Access {
         for state in &self.states {
             check.check_state(state);
         }
-        Ok(check.finish())
+
+        // The steps for the states also deal with their own files and backups, and come first.
+        if check.report.findings.is_empty() {
+            for file in &self.files {
+                check.check_file(file);
+            }
+        }
+
+        let mut report = check.finish();
+        if report.findings.is_empty() && report.gaps.is_empty() {
+            report.gaps.extend(self.missed_states(&files, is_revoked));
+            report
+                .gaps
+                .extend(self.shared_secrets().filter(|_| !is_revoked));
+        }
+        Ok(report)
+    }
+
+    /// A key file that encrypts no state here, such as a copy of another team's, needs no list.
+    fn missed_states(&self, files: &BTreeMap<PathBuf, Contents>, is_revoked: bool) -> Vec<Message> {
+        let has_states = |path: &&PathBuf| {
+            self.teams
+                .iter()
+                .any(|team| team.is_for_states && team.file == **path)
+                || self.found_key_files.contains(*path) && StateList::path_of(path).exists()
+        };
+        files
+            .keys()
+            .filter(has_states)
+            .flat_map(|path| self.reached.missed(path, is_revoked))
+            .collect()
+    }
+
+    fn shared_secrets(&self) -> Option<Message> {
+        let mut causes = Vec::new();
+        for (config, blocks) in &self.blocks_without_recipients {
+            causes.extend(
+                blocks
+                    .iter()
+                    .map(|block| format!("{block} in {}", shown(config))),
+            );
+        }
+
+        (!causes.is_empty()).then(|| {
+            message!(
+                "keyhost cannot tell who has the passphrase or permissions for some keys",
+                causes = causes,
+                help = "change those passphrases and revoke those permissions, then confirm that with --revoked"
+            )
+        })
     }
 
     fn read_key_files(&self, gaps: &mut Vec<Message>) -> BTreeMap<PathBuf, Contents> {
@@ -274,6 +325,16 @@ impl Check<'_> {
 
         let mut report = self.report;
         report.who = self.who.to_owned();
+
+        // After the removal, replacing another key would take a second one.
+        if report
+            .steps
+            .iter()
+            .any(|step| matches!(step, Step::Team(..)))
+        {
+            let text = "First replace each remaining key that they could have copied, such as a CI job's or the recovery key.";
+            report.steps.insert(0, Step::Manual(text.to_owned()));
+        }
         report.steps.extend(commit(self.commit_before_rekey));
         report.steps.extend(self.rekeys);
         report.steps.extend(self.retirements);

@@ -7,7 +7,7 @@
 use std::cell::LazyCell;
 use std::path::{Path, PathBuf};
 
-use keyhost_secrets::message::{Message, message, shell_word};
+use keyhost_secrets::message::{Message, message};
 
 use super::Retirement;
 use crate::keys::team::metadata::GenerationRef;
@@ -18,13 +18,19 @@ use crate::opentofu::state_resolution::resolver::file_metadata;
 use crate::opentofu::state_resolution::state_paths::StatePaths;
 use crate::opentofu::state_resolution::unreadable::Unreadable;
 use crate::opentofu::team_commands::key_files;
-use crate::paths::{canonical, directory_of, shown};
+use crate::paths::argument;
+use crate::paths::{canonical, directory_of, identity, shown};
 
 impl Retirement<'_> {
     /// Blocks the retirement with each state file in the `directories` that needs an earlier
-    /// generation, such as one that `tofu apply -state=FILE` wrote. Call this after
-    /// [`Retirement::examine`].
-    pub fn examine_files(&mut self, inventory: &Inventory<'_>, directories: &[PathBuf]) {
+    /// generation, such as one that `tofu apply -state=FILE` wrote, and then with each line of the
+    /// list that was not reached. Call this after [`Retirement::examine`].
+    pub fn examine_files(
+        &mut self,
+        inventory: &Inventory<'_>,
+        directories: &[PathBuf],
+        is_revoked: bool,
+    ) {
         // While there are blockers, the files may include modules' own states. Those need a plain
         // `rekey`, and not the advice below.
         if !self.blockers.is_empty() {
@@ -34,6 +40,7 @@ impl Retirement<'_> {
         for top in directories {
             let lookup = inventory.lookup(top);
             let found = key_files::search(&lookup, top);
+            self.reached.add_search(top, &lookup, &found);
             self.blockers.extend(found.directory_errors);
 
             let files = found.state_files;
@@ -44,10 +51,17 @@ impl Retirement<'_> {
                     continue;
                 }
 
-                let generation = file_metadata(path).and_then(|stored| GenerationRef::of(&stored));
-                let Some(generation) = generation.filter(|own| self.retires(own)) else {
+                let Some(stored) = file_metadata(path) else {
                     continue;
                 };
+                let Some(generation) = GenerationRef::of(&stored) else {
+                    self.blockers
+                        .extend(self.fallback_blocker(&lookup, &states, path));
+                    continue;
+                };
+                if !self.retires(&generation) {
+                    continue;
+                }
 
                 // The file may be the local state of a module that has a copy of the key file.
                 let has_own_key = states
@@ -61,6 +75,36 @@ impl Retirement<'_> {
                 }
             }
         }
+
+        if self.blockers.is_empty() {
+            self.blockers = self.reached.missed(self.key.path(), is_revoked);
+        }
+    }
+
+    /// A file that has no team key may need a fallback that is being removed, unless another
+    /// configuration is meant for it.
+    fn fallback_blocker(
+        &self,
+        lookup: &Lookup,
+        states: &StatePaths,
+        path: &Path,
+    ) -> Option<Message> {
+        let module = states
+            .module_of(path)
+            .map_or_else(|| directory_of(path), Path::to_owned);
+        let config = lookup.state_config(&module, None).ok()??;
+        if self.edited != Some(identity(&config)) {
+            return None;
+        }
+
+        let declared = lookup.declared(&module).unwrap_or_default();
+        Some(message!(
+            "{} may need a fallback, and a plain `rekey` does not cover that file",
+            shown(path),
+            help = "run `keyhost state rotate {}`; if the file is only a backup, delete it or {}",
+            argument(path),
+            Suggestion::new(&declared, &module).exclude_file(path)
+        ))
     }
 
     /// An unreadable state file blocks, unless its module has another configuration. Another team's
@@ -90,8 +134,8 @@ impl Retirement<'_> {
         // `state rotate` would refuse to give another configuration's state this key.
         let name = shown(path);
         let command = match self.module_with_other_config(lookup, states, path) {
-            Some(module) => format!("rekey --migrate-from parent {}", shell_word(&shown(module))),
-            None => format!("state rotate {}", shell_word(&name)),
+            Some(module) => format!("rekey --migrate-from parent {}", argument(module)),
+            None => format!("state rotate {}", argument(path)),
         };
 
         let directory = directory_of(path);

@@ -1,14 +1,9 @@
 //! Finds the workspaces of a module that a retirement affects, and decides whether those that
 //! cannot be examined block it.
 //!
-//! That depends on the module's [`KeyFileUse`] of the key file:
-//!
-//! | Use | The module has the key file | An obstacle |
-//! |---|---|---|
-//! | `Own`, `Inherited` | For states, in its own or a parent's configuration | Blocks |
-//! | `Overridden` | Possibly, in settings that `TF_ENCRYPTION` has replaced | Blocks |
-//! | `OnlyWithMigration` | For `--migrate-from parent`, beside its own key | Warns at most |
-//! | `NotForStates` | In its configuration, but not for states | Warns |
+//! A module counts if its own or a parent's configuration has the key file, or may have it
+//! ([`KeyFileUse`]), and a location counts if the key file's list has it. Any obstacle there blocks,
+//! except the gaps of a module that has moved to another team key, which are that team's.
 //!
 //! An *obstacle* is an error, or a [`Gap`]: evidence that the search may have missed a state. The
 //! use is first worked out for the module as a whole, for any workspace and variables, and then for
@@ -17,18 +12,19 @@
 use std::path::Path;
 
 use keyhost_config::workspace;
-use keyhost_secrets::message::{Explain, Message, message, shell_word};
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::shown_text::sanitize;
 
 use super::Retirement;
-use super::state::WorkspaceState;
 use crate::error::{Error, Result};
 use crate::opentofu::inventory::users::KeyFileUse;
 use crate::opentofu::inventory::{Entry, Gap, Inventory, Location, Verdict};
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::state_resolution::gap::Sign;
 use crate::opentofu::state_resolution::neighbour::is_neighbour;
-use crate::paths::{canonical, module_name, shown};
+use crate::opentofu::state_resolution::state_list::StateList;
+use crate::paths::argument;
+use crate::paths::{canonical, module_name};
 
 struct Obstacles {
     gaps: Vec<Gap>,
@@ -36,30 +32,32 @@ struct Obstacles {
 }
 
 impl Retirement<'_> {
-    /// Examines the states of one inventory entry, if they might use this team key. Returns a
-    /// warning if they cannot be checked but need not block the retirement. `complete` adapts each
-    /// line of advice in the entry's error, whose commands are meant for the module's directory.
+    /// Examines the states of one inventory entry, if they might use this team key. `complete`
+    /// adapts each line of advice in the entry's error, whose commands are meant for its directory.
     pub fn examine(
         &mut self,
         inventory: &mut Inventory<'_>,
         entry: Entry,
         complete: impl Fn(&str) -> String,
-    ) -> Option<String> {
+    ) {
         if matches!(entry.verdict, Verdict::Skipped(_)) && entry.gaps.is_empty() {
-            return None;
+            return;
         }
 
         let source = canonical(&entry.directory);
         let name = module_name(&source);
         let usage = inventory.use_of(&entry, self.selected_file());
-        let obstacles = match usage {
-            KeyFileUse::None => return None,
+        let is_listed =
+            matches!(&entry.verdict, Verdict::Covered(location) if self.is_listed(location));
+        let mut obstacles = match usage {
+            KeyFileUse::None if !is_listed => return,
             // The states cannot be judged without the settings that were replaced.
             KeyFileUse::Overridden => Obstacles {
                 gaps: vec![Gap::new(&source, Sign::Overridden)],
                 failure: None,
             },
             KeyFileUse::Own
+            | KeyFileUse::None
             | KeyFileUse::Parent
             | KeyFileUse::ParentOfOtherTeam
             | KeyFileUse::NotForStates => {
@@ -67,12 +65,8 @@ impl Retirement<'_> {
             }
         };
 
-        // A state that was found to need an earlier generation has become a blocker in any case.
-        // What remains is whether those that could not be examined block too.
-        match usage {
-            KeyFileUse::ParentOfOtherTeam => return self.own_key_warning(&name, obstacles),
-            KeyFileUse::NotForStates => return self.plans_only_warning(&name, obstacles),
-            _ => {}
+        if matches!(usage, KeyFileUse::ParentOfOtherTeam | KeyFileUse::None) {
+            obstacles.gaps.clear();
         }
 
         let mut blockers: Vec<_> = obstacles.gaps.iter().map(Gap::explain).collect();
@@ -89,7 +83,11 @@ impl Retirement<'_> {
             }
             self.blockers.push(blocker);
         }
-        None
+    }
+
+    fn is_listed(&self, location: &Location) -> bool {
+        let has_location = |list: &StateList| list.has(&location.destination());
+        self.list.as_ref().is_some_and(has_location)
     }
 
     /// Examines a module's states, if the inventory could tell where they are.
@@ -112,33 +110,6 @@ impl Retirement<'_> {
         Obstacles { gaps, failure }
     }
 
-    /// For a module below this key that has another team key. Its gaps are ignored. A
-    /// failure is only a warning, because this user may have no access to another team's backend.
-    fn own_key_warning(&self, name: &str, obstacles: Obstacles) -> Option<String> {
-        let failure = obstacles.failure?.explain();
-        let file = self.key.block.name();
-        let warning = message!(
-            "cannot check whether {name} has moved from {file} to its own key",
-            cause = failure.summary()
-        );
-        Some(warning.to_string())
-    }
-
-    /// For a module that has this key, but not for states. A team that encrypts only plans has
-    /// never had to make its states reachable for keyhost, so an obstacle is only a warning.
-    fn plans_only_warning(&self, name: &str, obstacles: Obstacles) -> Option<String> {
-        let obstacle = match obstacles.failure {
-            Some(error) => error.explain(),
-            None => obstacles.gaps.first()?.explain(),
-        };
-        let file = self.key.block.name();
-        let warning = message!(
-            "cannot check whether {name} has a state that still uses {file}",
-            cause = obstacle.summary()
-        );
-        Some(warning.to_string())
-    }
-
     /// Examines each workspace of a *location*, which is one set of backend settings. One gap is
     /// enough to block, so at most one is returned.
     fn examine_location(
@@ -152,18 +123,28 @@ impl Retirement<'_> {
         // A `*` in the declared settings should apply to at least one of the workspaces.
         let unmatched_wildcard = module.wildcard_gap(&workspaces);
 
+        // The list may show that a location once had this key, although no workspace has it now.
+        let agent = module.runner.agent();
         let mut affected = Vec::new();
+        for workspace in &workspaces {
+            if self.use_by(agent, &module.unit(workspace)?) != KeyFileUse::None {
+                affected.push(workspace.clone());
+            }
+        }
+        if affected.is_empty() && self.is_listed(location) {
+            affected = workspaces;
+        }
+
         let mut has_state = false;
-        for workspace in workspaces {
+        for workspace in &affected {
             let name = match workspace.as_str() {
                 workspace::DEFAULT => name.to_owned(),
                 other => format!("{name} (workspace {})", sanitize(other)),
             };
-            let state = self.examine_workspace(&module, &workspace, &name)?;
-            if state != WorkspaceState::Unaffected {
-                has_state |= state == WorkspaceState::Present;
-                affected.push(workspace);
-            }
+            has_state |= self.examine_workspace(&module, workspace, &name)?;
+        }
+        if has_state {
+            self.reached.locations.push(location.destination());
         }
 
         self.add_unlisted_workspace(&module, &mut affected)?;
@@ -214,16 +195,12 @@ impl Retirement<'_> {
     }
 
     /// Returns a gap if a location from a `states` block has no state in the `affected` workspaces,
-    /// since its settings may be wrong. One that may just not be deployed yet gets a warning.
+    /// since its settings may be wrong. Whether it is just not deployed yet is for the list to say.
     fn check_declared_location(&self, module: &Module<'_>, affected: &[String]) -> Option<Gap> {
         // For a declared location, `module` has noted each workspace without a state, and has a gap
         // if that is true of all those given. With a `*`, only those to which it applies count.
         let gap = module.take_empty_gap(&module.workspaces_showing_location(affected))?;
-        if gap.may_be_undeployed() {
-            self.key.providers.user.warn_once(&gap.explain());
-            return None;
-        }
-        Some(gap)
+        (!gap.may_be_undeployed()).then_some(gap)
     }
 }
 
@@ -240,7 +217,7 @@ fn failure_blocker(
 
     // The error may be about another key file than the one that this command's options select, so
     // a suggested `team` command could act on the wrong file.
-    let module = shell_word(&shown(source));
+    let module = argument(source);
     plain.without_help().help(format!(
         "run `keyhost status {module}`, and follow its advice"
     ))

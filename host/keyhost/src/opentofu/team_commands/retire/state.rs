@@ -29,27 +29,17 @@ use crate::opentofu::state_resolution::resolver::Unit;
 use crate::opentofu::status::{Status, own_block};
 use crate::paths::{module_name, shown};
 
-#[derive(PartialEq)]
-pub(super) enum WorkspaceState {
-    Unaffected,
-    Absent,
-    Present,
-}
-
 impl Retirement<'_> {
-    /// Records the blockers and fallbacks of one workspace's state.
+    /// Records the blockers and fallbacks of one workspace's state. Returns whether it exists.
     pub(super) fn examine_workspace(
         &mut self,
         module: &Module<'_>,
         workspace: &str,
         name: &str,
-    ) -> Result<WorkspaceState> {
+    ) -> Result<bool> {
         let agent = module.runner.agent();
         let unit = module.unit(workspace)?;
         let usage = self.use_by(agent, &unit);
-        if usage == KeyFileUse::None {
-            return Ok(WorkspaceState::Unaffected);
-        }
 
         let session = agent.session(&unit.loaded);
         let status = module.compare(workspace, &session)?;
@@ -68,11 +58,7 @@ impl Retirement<'_> {
             }
         }
 
-        Ok(if status.exists {
-            WorkspaceState::Present
-        } else {
-            WorkspaceState::Absent
-        })
+        Ok(status.exists)
     }
 
     /// How a state uses this key file with its own variables and workspace, and no others.

@@ -5,9 +5,10 @@
 //! key's secret. The [parent module](super) defines findings and limits, and orders the steps.
 
 use super::{Check, Step, push_new};
+use crate::keys::readers::Readers;
 use crate::keys::team::contents::Contents;
-use crate::opentofu::status::Status;
-use crate::opentofu::team_commands::access::State;
+use crate::opentofu::team_commands::access::{State, StateFile};
+use crate::paths::{argument, shown};
 
 impl Check<'_> {
     pub(super) fn check_state(&mut self, state: &State) {
@@ -25,7 +26,7 @@ impl Check<'_> {
             self.report.states += 1;
         }
 
-        let is_readable = self.can_read(status);
+        let is_readable = !status.encrypted || self.can_read(&status.readers);
         if is_readable {
             self.add_finding(format!("{who} can read the state of {name}"));
         }
@@ -53,11 +54,23 @@ impl Check<'_> {
         }
     }
 
-    fn can_read(&self, status: &Status) -> bool {
-        let readers = &status.readers;
+    /// Checks an encrypted file that `rekey` does not cover, such as one from `-state=FILE`.
+    pub(super) fn check_file(&mut self, file: &StateFile) {
+        if !self.can_read(&file.readers) {
+            return;
+        }
+
+        let name = shown(&file.path);
+        self.add_finding(format!("{} can read {name}", self.who));
+        self.add_manual_step(format!(
+            "Delete {name}, or review it and run `keyhost --allow-retired state rotate {}`.",
+            argument(&file.path)
+        ));
+    }
+
+    fn can_read(&self, readers: &Readers) -> bool {
         let mut keys = readers.recipients.iter().chain(&readers.recovery);
-        !status.encrypted
-            || keys.any(|key| self.person.is(key))
+        keys.any(|key| self.person.is(key))
             || readers
                 .generation
                 .is_some_and(|generation| self.known.contains(&generation.id))

@@ -1,0 +1,219 @@
+//! Creates and completes the [lists of states](StateList), for `keyhost init`.
+//!
+//! This reads only the checkout, so it needs no key or credentials. It knows the locations that a
+//! module's files declare, and the one for which the module, or Terragrunt's copy of it, is
+//! initialized.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use keyhost_config::lookup::encryption_blocks;
+use keyhost_config::target::TargetName;
+use keyhost_config::workspace;
+
+use super::discovery::{Candidate, Found, search};
+use super::root_modules::{roots_among, sources};
+use super::{Inventory, locate};
+use crate::error::{Result, UnitError};
+use crate::keys::team::{file_of_states, for_reading_blocks};
+use crate::opentofu::state_resolution::backend::Backend;
+use crate::opentofu::state_resolution::lookup::Lookup;
+use crate::opentofu::state_resolution::site::{Location, Site};
+use crate::opentofu::state_resolution::standalone::load::load_nested_config;
+use crate::opentofu::state_resolution::state_list::{Conflicts, Destination, StateList};
+use crate::opentofu::state_resolution::tree::Tree;
+use crate::paths::{canonical, repository};
+
+/// The result of [`Inventory::list_known_states`].
+#[derive(Default)]
+#[non_exhaustive]
+pub struct KnownStates {
+    /// The lists that are new or have changed.
+    pub changed: BTreeSet<PathBuf>,
+    /// The modules with a team key whose locations the checkout does not show.
+    pub unlocated: Vec<PathBuf>,
+}
+
+impl Inventory<'_> {
+    /// Lists the known locations of the modules in and below `top`.
+    ///
+    /// # Errors
+    /// If a list is invalid or cannot be written.
+    #[doc(hidden)]
+    pub fn list_known_states(&mut self, top: &Path) -> Result<KnownStates> {
+        let lookup = self.lookup(top);
+        let mut known = KnownStates::default();
+        let mut by_key_file = BTreeMap::<_, Vec<_>>::new();
+        for key_file in self.key_files(&lookup, top) {
+            by_key_file.entry(key_file).or_default();
+        }
+
+        for module in modules_with_states(&lookup, top) {
+            let config = lookup.state_config(&module.source, None).ok().flatten();
+            if !config.is_some_and(|config| self.has_team_block(&config)) {
+                continue;
+            }
+
+            match self.destinations(&lookup, &module) {
+                Ok(found) => {
+                    for (key_file, destination) in found {
+                        by_key_file.entry(key_file).or_default().push(destination);
+                    }
+                }
+                Err(_) => known.unlocated.push(module.listing.path),
+            }
+        }
+
+        // A list that a subdirectory began would lack the key file's other modules.
+        let top = canonical(top);
+        let is_root = repository(&top).is_none_or(|root| root == top);
+        for (key_file, destinations) in by_key_file {
+            let path = StateList::path_of(&key_file);
+            let is_new = (is_root || key_file.starts_with(&top)) && StateList::create(&key_file)?;
+            if !path.exists() {
+                continue;
+            }
+
+            let add_all = |list: &mut StateList| {
+                for destination in &destinations {
+                    list.add(destination);
+                }
+            };
+            if StateList::edit(&key_file, Conflicts::KeepBothSides, add_all)? || is_new {
+                known.changed.insert(path);
+            }
+        }
+        Ok(known)
+    }
+
+    fn has_team_block(&self, config: &Path) -> bool {
+        encryption_blocks(config, &self.inputs)
+            .unwrap_or_default()
+            .iter()
+            .any(|block| block.starts_with("key_provider.team."))
+    }
+
+    /// The key files that encrypt states for the configurations in and below `top`.
+    fn key_files(&self, lookup: &Lookup, top: &Path) -> Vec<PathBuf> {
+        let tree = Tree::read(&canonical(top));
+        let configs = tree.configs.iter().map(PathBuf::as_path);
+
+        let mut files = Vec::new();
+        for path in configs.chain(lookup.start()) {
+            if !self.has_team_block(path) {
+                continue;
+            }
+            let Ok(config) = load_nested_config(path, &self.inputs, workspace::DEFAULT) else {
+                continue;
+            };
+
+            let providers = for_reading_blocks(&config);
+            files.extend(file_of_states(&providers));
+            // Other workspaces or variables select the other files.
+            let team = providers.blocks.team_of(&TargetName::State);
+            if team.is_some_and(|team| config.varying_attributes(&team).contains(&"file")) {
+                files.extend(tree.key_files().map(|file| canonical(&file)));
+            }
+        }
+
+        files.retain(|file| file.is_file());
+        files
+    }
+
+    /// Each known location of a module, with the key file that encrypts there.
+    fn destinations(
+        &mut self,
+        lookup: &Lookup,
+        module: &Candidate,
+    ) -> Result<Vec<(PathBuf, Destination)>> {
+        let server = self.server(&module.listing.path)?;
+        let runner = self.runner(server);
+        let agent = runner.agent();
+        let environment = &lookup.environment;
+
+        let mut locations = if module.listing.is_unit() {
+            let mut initialized = Vec::new();
+            for working in module.initialized_copies(environment) {
+                initialized.push(Location::new(Site::of(lookup, &agent.caller(&working))?));
+            }
+            initialized
+        } else {
+            locate::module(&runner, module, &self.inputs)?.locations
+        };
+        locations.retain(|location| {
+            let backend = &location.site.backend;
+            backend.works_as_written() || backend.is_completed_by(environment)
+        });
+        if locations.is_empty() {
+            return Err(UnitError::NoModule.into());
+        }
+
+        let mut found = Vec::new();
+        for Location {
+            site, workspaces, ..
+        } in locations
+        {
+            let selected = environment.workspace(&site.working);
+            for name in likely_workspaces(&site.backend, workspaces, selected) {
+                let state = site.backend.state_path(&name);
+                if state.is_some_and(|state| module.declared.excludes(&state)) {
+                    continue;
+                }
+
+                let unit = agent.resolver.resolve_site(lookup, site.clone(), &name)?;
+                let session = agent.session(&unit.loaded);
+                if !session.has_team() {
+                    continue;
+                }
+                let key_file = file_of_states(session.providers()).ok_or(UnitError::NoModule)?;
+                if key_file.is_file() {
+                    found.push((key_file, Destination::new(&site, environment)));
+                }
+            }
+        }
+        Ok(found)
+    }
+}
+
+/// The workspaces whose key files get the location's line. Usually, all have the same one.
+fn likely_workspaces(backend: &Backend, declared: Vec<String>, selected: String) -> Vec<String> {
+    let mut names = backend.local_workspaces();
+    names.retain(|name| backend.has_local_state(name));
+    if names.is_empty() {
+        names.push(selected);
+    }
+    names.extend(declared);
+    names
+}
+
+/// A module without a backend or a state may be a child module, so it counts only if it is alone,
+/// or was set up for encryption.
+fn modules_with_states(lookup: &Lookup, top: &Path) -> Vec<Candidate> {
+    let environment = &lookup.environment;
+    let found = search(lookup, top);
+    let roots = BTreeSet::from_iter(roots_among(&found, environment));
+    let is_alone = found.len() == 1 && found.contains_key(top);
+
+    // A unit's source may have a `backend` block for Terragrunt to complete.
+    let unit_sources: BTreeSet<_> = found
+        .values()
+        .filter_map(Found::candidate)
+        .filter(|candidate| candidate.listing.is_unit())
+        .flat_map(|unit| sources(&unit.listing))
+        .flatten()
+        .collect();
+    let has_state = |path: &Path, module: &Candidate| {
+        if unit_sources.contains(&module.source) && !module.listing.is_unit() {
+            return module.is_in_use(environment);
+        }
+        roots.contains(path) || module.listing.is_module() && (is_alone || module.encrypts_state())
+    };
+
+    found
+        .into_iter()
+        .filter_map(|(path, found)| match found {
+            Found::Directory(module) if has_state(&path, &module) => Some(module),
+            _ => None,
+        })
+        .collect()
+}

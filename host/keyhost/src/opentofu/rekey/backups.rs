@@ -1,0 +1,119 @@
+//! Re-encrypts the backups that `tofu` keeps beside a local state.
+//!
+//! A backup has the secrets of its state, so whoever can read it has not lost access. It gets the
+//! state's new key, if the keys that may read the state also read the backup. Other state files
+//! may have any key, so `rekey` leaves them to the checks.
+
+use std::io::Write;
+use std::path::Path;
+use std::time::Duration;
+
+use keyhost_config::target::TargetName;
+use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::secret::Secret;
+
+use super::local_copy::LocalCopy;
+use super::{Goal, Intent};
+use crate::error::{Result, failure, plain_failure};
+use crate::keys::envelope::{Contents, Kind};
+use crate::keys::file::{Access, LockedFile};
+use crate::keys::key_provider::output::Output;
+use crate::keys::migration::OtherMethod;
+use crate::keys::state::StateEncryption;
+use crate::opentofu::encryption::decryption_keys;
+use crate::opentofu::runner::module::Module;
+use crate::opentofu::server::decrypt::decrypt_file;
+use crate::opentofu::state_resolution::backend::MAXIMUM_STATE_SIZE;
+use crate::opentofu::state_resolution::resolver::Unit;
+use crate::paths::shown;
+
+impl Module<'_> {
+    /// Call this once the unit's state is verified. Describes each backup that is left as it was.
+    pub(super) fn rekey_backups(&self, unit: &Unit, intent: &Intent) -> Vec<Message> {
+        let Goal::Key(key) = &intent.goal else {
+            return Vec::new();
+        };
+
+        let mut paths = unit.site.backend.backups_of(&unit.workspace);
+        // An earlier backend or Terragrunt's cache may have left plaintext of any workspace.
+        if self.accepts_plaintext(unit) && !unit.loaded.config.depends_on_workspace() {
+            paths.extend(unit.site.unencrypted_backups());
+            paths.sort();
+            paths.dedup();
+        }
+
+        let mut failures = Vec::new();
+        for path in paths {
+            if let Err(error) = self.rekey_backup(unit, intent, key, &path) {
+                let message = message!("cannot rekey the backup {}", shown(&path), cause = error);
+                failures.push(message.or_help(Some("delete it, or move it out of the module")));
+            }
+        }
+        failures
+    }
+
+    fn rekey_backup(&self, unit: &Unit, intent: &Intent, key: &Output, path: &Path) -> Result<()> {
+        let file = LockedFile::open(path).map_err(plain_failure)?;
+        let bytes = file.read(MAXIMUM_STATE_SIZE).map_err(plain_failure)?;
+
+        let plaintext = match Contents::of(bytes) {
+            Ok(Contents::Plain(Kind::State, plaintext)) if self.accepts_plaintext(unit) => {
+                plaintext
+            }
+            // The caller reports an unencrypted backup. Anything else is no state.
+            Ok(Contents::Plain(..)) | Err(_) => return Ok(()),
+            Ok(Contents::Encrypted(envelope)) => {
+                let keys = decryption_keys(&self.read_only());
+                match decrypt_file(self.runner.agent(), unit, keys, envelope) {
+                    Some(plaintext) => plaintext,
+                    None => {
+                        drop(file);
+                        return self.rekey_with_tofu(unit, intent, path);
+                    }
+                }
+            }
+        };
+        self.replace_backup(unit, key, &file, plaintext)
+    }
+
+    fn replace_backup(
+        &self,
+        unit: &Unit,
+        key: &Output,
+        file: &LockedFile,
+        plaintext: Secret,
+    ) -> Result<()> {
+        let session = self.runner.agent().session(&unit.loaded);
+        let target = session.config().target(&TargetName::State)?;
+        let sealed =
+            StateEncryption::new(target, session.providers()).seal_state_with(plaintext, key)?;
+
+        let content = |writer: &mut dyn Write| sealed.write(writer);
+        file.refuse_hard_links()
+            .and_then(|()| file.replace(&content, Access::Kept(0o600)))
+            .map(drop)
+            .map_err(failure)
+    }
+
+    /// Only `tofu` can run the method of a migration from its own encryption.
+    fn rekey_with_tofu(&self, unit: &Unit, intent: &Intent, path: &Path) -> Result<()> {
+        let method = self.runner.migration.method();
+        if !matches!(method, Some(OtherMethod::OpenTofu | OtherMethod::Module(_))) {
+            return Err(failure("no key of the state decrypts it"));
+        }
+
+        if let Some(copy) = LocalCopy::new(self, &unit.workspace, path, Duration::ZERO)? {
+            self.rewrite_copy(&unit.workspace, copy, intent, Duration::ZERO, |_| Ok(()))?;
+        }
+        Ok(())
+    }
+
+    /// Encrypting a planted file would make it authentic, so plaintext needs the usual permission.
+    fn accepts_plaintext(&self, unit: &Unit) -> bool {
+        let session = self.runner.agent().session(&unit.loaded);
+        let decision = session.providers().decide(&TargetName::State);
+
+        self.runner.migration.method() == Some(&OtherMethod::Unencrypted)
+            || decision.is_ok_and(|decision| decision.accepts_plaintext())
+    }
+}

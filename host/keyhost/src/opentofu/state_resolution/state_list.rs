@@ -1,0 +1,239 @@
+//! The list of the states that a team key protects.
+//!
+//! `team retire` and `status --check --without` promise that a removed member reads nothing. No
+//! search can find every state, but a write knows where it goes. So **each write records its
+//! location**, in a committed file beside the key file, and **those checks must reach every line**.
+//!
+//! `keyhost.team.states` belongs to `keyhost.team`. A line has a module, and the digest of a
+//! [`Destination`]. The digest alone identifies the location, so a module with a remote backend can
+//! move without a change. A key file from before these lists has none, until `keyhost init` creates it.
+
+mod destination;
+mod text;
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{self, Write};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use keyhost_config::paths::{as_stored, composed};
+use keyhost_secrets::file;
+use keyhost_secrets::message::{Message, message};
+use tempfile::NamedTempFile;
+
+use super::tree::Listing;
+use crate::error::{Error, Result, UnitError};
+use crate::paths::{canonical, directory_of, is_absent, repository, shown, target};
+
+pub(crate) use destination::Destination;
+pub(crate) use text::{Conflicts, Record, Text};
+
+/// In bytes, which is room for about 100,000 lines.
+const MAXIMUM_SIZE: usize = 8 << 20;
+
+const HEADER: &str = "# The locations of the states that the key file protects. keyhost adds the lines. Commit this file.\n";
+
+pub(crate) struct StateList {
+    /// An absolute path.
+    pub(crate) path: PathBuf,
+    directory: PathBuf,
+    pub(crate) text: Text,
+}
+
+impl StateList {
+    pub(crate) fn path_of(key_file: &Path) -> PathBuf {
+        target(key_file).with_added_extension("states")
+    }
+
+    /// `None` if the key file has no list.
+    pub(crate) fn read(key_file: &Path) -> Result<Option<Self>> {
+        let path = Self::path_of(key_file);
+        match file::read(&path, MAXIMUM_SIZE) {
+            Ok(bytes) => Self::parse(&path, &bytes, Conflicts::Refuse).map(Some),
+            Err(error) if is_absent(&error) => Ok(None),
+            Err(error) => Err(refused(message!(
+                "cannot read {}",
+                shown(&path),
+                cause = error
+            ))),
+        }
+    }
+
+    /// Like [`Self::read`], for a check that cannot pass without a list.
+    pub(crate) fn require(key_file: &Path) -> Result<Self> {
+        Self::read(key_file)?.ok_or_else(|| {
+            refused(message!(
+                "{} has no list of its states",
+                shown(key_file),
+                help = "run `keyhost init` at the root of the repository, and commit the files that it writes"
+            ))
+        })
+    }
+
+    pub(crate) fn parse(path: &Path, bytes: &[u8], conflicts: Conflicts) -> Result<Self> {
+        let name = shown(path);
+        let decoded = keyhost_secrets::text::decode(bytes)
+            .map_err(|error| refused(message!("cannot read {name}", cause = error)))?;
+        let text = Text::parse(&decoded, conflicts)
+            .map_err(|error| refused(message!("{name}", then = error)))?;
+
+        Ok(Self {
+            path: path.to_owned(),
+            directory: directory_of(path),
+            text,
+        })
+    }
+
+    /// Returns whether the list is new.
+    pub(crate) fn create(key_file: &Path) -> Result<bool> {
+        let path = Self::path_of(key_file);
+        if path.exists() {
+            return Ok(false);
+        }
+
+        let written = File::create_new(&path).and_then(|mut new| new.write_all(HEADER.as_bytes()));
+        written.map_err(|error| unwritable(&path, &error))?;
+        Ok(true)
+    }
+
+    /// Applies `change` to an existing list. Returns whether that changed the file. Other processes
+    /// and threads wait their turn, as Terragrunt's parallel units must.
+    pub(crate) fn edit(
+        key_file: &Path,
+        conflicts: Conflicts,
+        change: impl FnOnce(&mut Self),
+    ) -> Result<bool> {
+        let path = Self::path_of(key_file);
+        let failed = |error: io::Error| unwritable(&path, &error);
+
+        let locked = lock(&path).map_err(failed)?;
+        let bytes = file::read_open(&locked, MAXIMUM_SIZE).map_err(failed)?;
+        let mut list = Self::parse(&path, &bytes, conflicts)?;
+        let before = Self::parse(&path, &bytes, Conflicts::Refuse).ok();
+
+        change(&mut list);
+        if before.is_some_and(|before| before.text == list.text) {
+            return Ok(false);
+        }
+
+        replace(&canonical(&path), &locked, &list.text.to_string()).map_err(failed)?;
+        Ok(true)
+    }
+
+    /// Whether the module needs no line, because it is in another repository than the list, or has
+    /// one with `*`.
+    pub(crate) fn exempts(&self, destination: &Destination) -> bool {
+        let module = destination.module(&self.directory);
+        let is_wildcard = |record: &Record| record.digest.is_none() && record.module == module;
+
+        repository(&self.directory).is_some_and(|top| !destination.source.starts_with(top))
+            || self.text.records().any(is_wildcard)
+    }
+
+    pub(crate) fn has(&self, destination: &Destination) -> bool {
+        let digest = self.record(destination).digest;
+        self.text.records().any(|record| record.digest == digest)
+    }
+
+    /// The line for a location.
+    pub(crate) fn record(&self, destination: &Destination) -> Record {
+        let module = destination.module(&self.directory);
+        Record {
+            digest: Some(destination.digest(&self.directory, &module)),
+            module,
+        }
+    }
+
+    pub(crate) fn digests(&self, destinations: &[Destination]) -> BTreeSet<Option<String>> {
+        destinations
+            .iter()
+            .map(|destination| self.record(destination).digest)
+            .collect()
+    }
+
+    /// Adds a location. Its line replaces the one that the module had before it was moved.
+    pub(crate) fn add(&mut self, destination: &Destination) {
+        if self.exempts(destination) {
+            return;
+        }
+
+        // Every module has the same default local location. Only one that has brought its state
+        // along can be taken for a missing module.
+        let new = self.record(destination);
+        let has_brought_state = !destination.backend.existing_local_states().is_empty();
+        let is_listed = self.has(destination);
+        let is_same_location = |old: &Record| {
+            old.digest == new.digest
+                || !is_listed
+                    && has_brought_state
+                    && old.digest == Some(destination.digest(&self.directory, &old.module))
+        };
+        let moved = self
+            .text
+            .records()
+            .find(|old| is_same_location(old) && !self.has_module(old))
+            .cloned();
+
+        self.text.remove(|record| Some(record) == moved.as_ref());
+        if !self.has(destination) {
+            self.text.insert(new);
+        }
+    }
+
+    pub(crate) fn remove(&mut self, destination: &Destination) {
+        let digest = self.record(destination).digest;
+        self.text.remove(|record| record.digest == digest);
+    }
+
+    /// The absolute directory of a line's module.
+    pub(crate) fn module_of(&self, record: &Record) -> PathBuf {
+        let module = as_stored(&self.directory, &composed(record.module.as_ref()));
+        canonical(&self.directory.join(module))
+    }
+
+    /// Git leaves a moved module's directory behind if it has ignored files.
+    pub(crate) fn has_module(&self, record: &Record) -> bool {
+        match Listing::read(&self.module_of(record)) {
+            Ok(listing) => listing.is_module() || listing.is_unit(),
+            Err(error) => !is_absent(&error),
+        }
+    }
+}
+
+pub(crate) fn refused(message: Message) -> Error {
+    UnitError::StateList(message).into()
+}
+
+fn unwritable(path: &Path, error: &io::Error) -> Error {
+    refused(message!("cannot write {}: {error}", shown(path)))
+}
+
+fn lock(path: &Path) -> io::Result<File> {
+    loop {
+        let file = File::options().read(true).write(true).open(path)?;
+        file.lock()?;
+        // The previous holder may have replaced the file.
+        if file.metadata()?.ino() == path.metadata()?.ino() {
+            return Ok(file);
+        }
+    }
+}
+
+/// Readers take no lock, so the file is replaced atomically.
+fn replace(path: &Path, old: &File, text: &str) -> io::Result<()> {
+    if text.len() > MAXIMUM_SIZE {
+        return Err(io::ErrorKind::FileTooLarge.into());
+    }
+
+    let mut new = NamedTempFile::new_in(directory_of(path))?;
+    new.write_all(text.as_bytes())?;
+    new.as_file()
+        .set_permissions(old.metadata()?.permissions())?;
+    new.as_file().sync_all()?;
+    new.persist(path)?;
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests;

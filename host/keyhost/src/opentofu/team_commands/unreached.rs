@@ -1,0 +1,183 @@
+//! Proves that a check has reached every state of a key file, or says what it has missed.
+//!
+//! `team retire` and `status --check --without` must have examined a state for each line of the key
+//! file's [list](StateList), and for each line that an unmerged branch adds. A location without a
+//! state does not count: its settings may be mistyped, the backend may hide the state from this
+//! user, or a first apply may be about to write it.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use keyhost_config::inputs::Inputs;
+use keyhost_config::workspace;
+use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::shown_text::sanitize;
+
+use super::key_files::Found;
+use crate::error::Result;
+use crate::git;
+use crate::keys::team::{file_of_states, for_reading_blocks};
+use crate::opentofu::state_resolution::lookup::Lookup;
+use crate::opentofu::state_resolution::standalone::load::load_nested_config;
+use crate::opentofu::state_resolution::state_list::{Conflicts, Destination, Record, StateList};
+use crate::opentofu::state_resolution::tree::Tree;
+use crate::paths::{argument, canonical, module_name, repository, shown};
+
+/// What a check has examined.
+#[derive(Default)]
+pub(super) struct Reached {
+    /// The locations in which it found a state.
+    pub(super) locations: Vec<Destination>,
+    /// The absolute directories that it searched, each with its rules.
+    directories: Vec<(PathBuf, Lookup)>,
+    /// The state files in them, which `-state=FILE` may have written.
+    files: Vec<PathBuf>,
+    /// The other repositories in them, which it skipped.
+    repositories: Vec<PathBuf>,
+}
+
+impl Reached {
+    pub(super) fn add_search(&mut self, top: &Path, lookup: &Lookup, found: &Found) {
+        self.directories.push((canonical(top), lookup.clone()));
+        self.files.extend_from_slice(&found.state_files);
+        self.repositories.extend_from_slice(&found.repositories);
+    }
+
+    /// The reasons why `key_file` may have other states. `is_revoked` confirms the lines with `*`.
+    pub(super) fn missed(&self, key_file: &Path, is_revoked: bool) -> Vec<Message> {
+        let nested = self.nested_users(key_file);
+        if !nested.is_empty() {
+            return nested;
+        }
+
+        self.missed_lines(key_file, is_revoked)
+            .unwrap_or_else(|error| vec![error.explain()])
+    }
+
+    fn missed_lines(&self, key_file: &Path, is_revoked: bool) -> Result<Vec<Message>> {
+        let list = StateList::require(key_file)?;
+        let name = shown(&list.path);
+        let examined = list.digests(&self.locations);
+        let is_missed = |record: &Record| match record.digest {
+            None => !is_revoked,
+            Some(_) => !examined.contains(&record.digest) && !self.has_file(&list, record),
+        };
+
+        let mut missed = Vec::new();
+        for (number, record) in list.text.numbered().filter(|(_, line)| is_missed(line)) {
+            missed.push(message!(
+                "{name}:{number}: ",
+                then = self.describe(&list, record)
+            ));
+        }
+
+        for (branch, record) in unmerged_records(&list)? {
+            if is_missed(&record) {
+                missed.push(message!(
+                    "the branch {} adds a location of {} to {name}, whose state was not examined",
+                    sanitize(&branch),
+                    module_name(&list.module_of(&record)),
+                    help = "merge that branch; if it is abandoned, delete its state, and then the branch"
+                ));
+            }
+        }
+        missed.dedup();
+        Ok(missed)
+    }
+
+    fn has_file(&self, list: &StateList, record: &Record) -> bool {
+        let module = list.module_of(record);
+        // `tofu` leaves an empty file when it moves a state elsewhere, or fails to write one.
+        self.files.iter().any(|file| {
+            list.record(&Destination::of_file(&module, file)).digest == record.digest
+                && file.metadata().is_ok_and(|metadata| metadata.len() > 0)
+        })
+    }
+
+    fn describe(&self, list: &StateList, record: &Record) -> Message {
+        let module = list.module_of(record);
+        let name = module_name(&module);
+        if record.digest.is_none() {
+            return message!(
+                "{name} has locations that nobody can list",
+                help = "rekey or delete each of its states, then confirm that with --revoked"
+            );
+        }
+
+        let advice = if !list.has_module(record) {
+            "if the module has moved, run `keyhost init` in its new directory; if it was deleted, restore it".to_owned()
+        } else {
+            match self.lookup_of(&module) {
+                None => format!("name {} among the command's directories", argument(&module)),
+                Some(lookup) if lookup.excludes(&module) => {
+                    "remove the module from `exclude` in the `states` block".to_owned()
+                }
+                Some(_) => {
+                    "declare that location in the `states` block, or use the checkout or the credentials that have its state".to_owned()
+                }
+            }
+        };
+        message!(
+            "no state was examined in a location of {name}",
+            help = "{advice}",
+            help = "if the state was deleted, or never existed, delete the line"
+        )
+    }
+
+    /// The rules of the search that included a directory, if one did.
+    fn lookup_of(&self, directory: &Path) -> Option<&Lookup> {
+        let (_, lookup) = self.directories.iter().find(|(top, _)| {
+            directory.starts_with(top) && repository(directory) == repository(top)
+        })?;
+        Some(lookup)
+    }
+
+    /// Names the skipped repositories that use the key file, whose states may predate the list.
+    fn nested_users(&self, key_file: &Path) -> Vec<Message> {
+        let uses_key_file = |path: &PathBuf| {
+            load_nested_config(path, &Inputs::default(), workspace::DEFAULT).is_ok_and(|config| {
+                file_of_states(&for_reading_blocks(&config)) == Some(canonical(key_file))
+            })
+        };
+
+        self.repositories
+            .iter()
+            .filter(|top| self.lookup_of(top).is_none())
+            .filter(|top| Tree::read(top).configs.iter().any(uses_key_file))
+            .map(|top| {
+                message!(
+                    "the repository in {} uses {}, and was not searched",
+                    shown(top),
+                    shown(key_file),
+                    help = "name {} among the command's directories",
+                    argument(top)
+                )
+            })
+            .collect()
+    }
+}
+
+/// The lines that unmerged branches have added, and that the checkout lacks.
+fn unmerged_records(list: &StateList) -> Result<Vec<(String, Record)>> {
+    let own: BTreeSet<_> = list.text.records().collect();
+    let parse = |bytes: &[u8]| StateList::parse(&list.path, bytes, Conflicts::KeepBothSides);
+    let changes = git::branches::unmerged_changes(&list.path).map_err(|cause| {
+        let name = shown(&list.path);
+        crate::error::failure(message!(
+            "cannot read {name} on other branches",
+            cause = cause
+        ))
+    })?;
+
+    let mut added = Vec::new();
+    for change in changes {
+        let before = parse(&change.before)?;
+        let before: BTreeSet<_> = before.text.records().collect();
+        for record in parse(&change.after)?.text.records() {
+            if !before.contains(record) && !own.contains(record) {
+                added.push((change.branch.clone(), record.clone()));
+            }
+        }
+    }
+    Ok(added)
+}
