@@ -76,9 +76,7 @@ impl Check {
     pub fn before(server: &Server, command: &[OsString], migration: &Migration) -> Option<Self> {
         let invocation = Invocation::new(command);
         let may_leave_state = match invocation.mode {
-            Mode::ReadWrite | Mode::Wrapper => true,
-            // Terraform ignores a guard that is still a `.tofu` file.
-            Mode::Terraform => !guard_files(&invocation.directory).is_empty(),
+            Mode::ReadWrite | Mode::Wrapper | Mode::Terraform => true,
             // `tofu test` needs no key, but can leave an unencrypted state.
             _ => invocation.is_test(),
         };
