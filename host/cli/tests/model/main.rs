@@ -11,7 +11,8 @@
 //!
 //! A command may fail only where the model expects a refusal, and must then state the expected
 //! cause. [`age`] varies the layout of the repository, [`team`] adds checkouts, team keys and
-//! further invariants, and [`sources`] covers remote states and committed blocks.
+//! further invariants, [`listed`] has locations that no search can find, and [`sources`] covers remote
+//! states and committed blocks.
 //!
 //! [`rewrite`] has no seeds. It injects faults into `rekey` and into the conversion to a team key.
 //!
@@ -31,6 +32,7 @@ mod failure;
 mod files;
 mod generate;
 mod identities;
+mod listed;
 mod model;
 mod plan;
 mod refusal;
@@ -44,6 +46,7 @@ mod transcript;
 mod world;
 
 use crate::age::{AGE, BACKENDS};
+use crate::listed::LISTED;
 use crate::rules::Rule;
 use crate::sources::SOURCES;
 use crate::team::{BRANCHES, TEAM};
@@ -81,6 +84,18 @@ fn generated_team_sequences_satisfy_the_invariants() {
 #[ignore = "takes hours: `make sequences`"]
 fn generated_branch_sequences_satisfy_the_invariants() {
     BRANCHES.run_generated();
+}
+
+#[test]
+#[ignore = "takes hours: `make sequences`"]
+fn generated_listed_sequences_satisfy_the_invariants() {
+    LISTED.run_generated();
+}
+
+#[test]
+#[ignore = "runs a model: `make test-all`"]
+fn the_access_check_reaches_every_pushed_line() {
+    LISTED.run_fixed(&[(0, listed::HIDDEN), (0, listed::UNMERGED)]);
 }
 
 #[test]

@@ -63,6 +63,8 @@ pub(crate) enum Refusal {
     UndeclaredLocation,
     /// For `status` and `rekey`: a declared setting has a `*`, which is not a pattern there.
     Wildcard,
+    /// For `status` and `rekey`: each workspace has its own location, and they are not declared.
+    HiddenWorkspaces,
 }
 
 impl Cause for Refusal {
@@ -83,6 +85,7 @@ impl Cause for Refusal {
             Self::UnknownLocation => &["cannot tell where the module's states are"],
             Self::UndeclaredLocation => &["has a location that is not declared"],
             Self::Wildcard => &["is a pattern only in a file name"],
+            Self::HiddenWorkspaces => &["may have other states"],
         }
     }
 
@@ -94,7 +97,11 @@ impl Cause for Refusal {
                 Some(Rule::SureOfKey)
             }
             Self::OldBranch => Some(Rule::CurrentCheckout),
-            Self::Stale | Self::UnknownLocation | Self::UndeclaredLocation | Self::Wildcard => None,
+            Self::Stale
+            | Self::UnknownLocation
+            | Self::UndeclaredLocation
+            | Self::Wildcard
+            | Self::HiddenWorkspaces => None,
         }
     }
 }
@@ -262,8 +269,8 @@ impl Model {
         self.stale().into_iter().map(cause).chain(gaps).collect()
     }
 
-    /// The modules that make `status --check` and `rekey` fail, because not all of their backend
-    /// files are declared, or a declaration has a wildcard.
+    /// The modules that make `status --check` and `rekey` fail, because not all of their locations
+    /// are declared, or a declaration has a wildcard.
     pub(crate) fn gaps(&self) -> Vec<(usize, Refusal)> {
         let mut gaps = Vec::new();
         for (index, module) in self.repository.modules.iter().enumerate() {
@@ -276,6 +283,8 @@ impl Model {
                 gaps.push((index, Refusal::UndeclaredLocation));
             } else if module.form == Form::Wildcard {
                 gaps.push((index, Refusal::Wildcard));
+            } else if module.form == Form::ByWorkspace {
+                gaps.push((index, Refusal::HiddenWorkspaces));
             }
         }
         gaps

@@ -10,12 +10,8 @@ use std::mem;
 use crate::failure::{Checked, ensure};
 use crate::transcript::Transcript;
 
-/// The only warnings that may accompany a write. None of them is a doubt about its key.
-const UNRELATED_WARNINGS: [&str; 3] = [
-    "may have other states",
-    "may have a state that keyhost cannot find",
-    "keyhost may prompt for each key",
-];
+/// The only warning that may accompany a write. It is no doubt about the key.
+const UNRELATED_WARNING: &str = "keyhost may prompt for each key";
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Rule {
@@ -45,7 +41,7 @@ impl Transcript {
     /// Checks the warnings since the last call. A step that has written a state must have none.
     pub(crate) fn check_no_warning(&mut self, has_written: bool) -> Checked {
         let mut warnings = mem::take(&mut self.warnings);
-        warnings.retain(|warning| !UNRELATED_WARNINGS.iter().any(|text| warning.contains(text)));
+        warnings.retain(|warning| !warning.contains(UNRELATED_WARNING));
         ensure!(
             !has_written || warnings.is_empty(),
             Broken(Rule::SureOfKey),

@@ -25,6 +25,7 @@ const ENVIRONMENT: [(&str, &str); 8] = [
     ("TG_NON_INTERACTIVE", "true"),
     ("TG_NO_COLOR", "true"),
     ("TG_TF_PATH", "tofu"),
+    // keyhost then changes no committed file by itself. A command that should do so unsets this.
     ("TF_IN_AUTOMATION", "1"),
 ];
 

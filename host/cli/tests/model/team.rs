@@ -12,7 +12,8 @@
 //!    and lists no member who is missing from that file, and each of its modules has a state.
 //! 8. A merged key file has the secrets, removals and retirements of both sides, and accepts no
 //!    generation that the holder of a retired removal may know.
-//! 9. A state that `retire` has missed is refused. `rekey --allow-retired` recovers it, and no other.
+//! 9. A state that `retire` has missed, because its line was deleted, is refused.
+//!    `rekey --allow-retired` recovers it, and no other.
 //! 10. `status --check --without` fails if the person can decrypt a state, or forge one that a key
 //!     file accepts. Otherwise it passes, unless a state is absent or does not match, or the key
 //!     files leave [a doubt](model::Model::is_in_doubt).

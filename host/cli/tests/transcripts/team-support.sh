@@ -47,3 +47,6 @@ team_key() {
 
 # add_block: adds standard input to the `encryption` block of keyhost.hcl.
 add_block() { sed -i '/^encryption {/r /dev/stdin' keyhost.hcl; }
+
+# unlist [KEY_FILE]: empties a list of states, as if an earlier release had written them all.
+unlist() { sed -i '/^[^#]/d' "${1:-keyhost.team}.states"; }

@@ -461,7 +461,11 @@ pub(crate) fn file_of_block(providers: &KeyProviders<'_>, address: &Address) -> 
 
 /// Providers for a caller that only examines a configuration's blocks.
 pub(crate) fn for_reading_blocks(config: &keyhost_config::Config) -> KeyProviders<'_> {
-    KeyProviders::new(config, keyhost_sandbox::component::cache::Cache::none(), Arc::new(NoLog))
+    KeyProviders::new(
+        config,
+        keyhost_sandbox::component::cache::Cache::none(),
+        Arc::new(NoLog),
+    )
 }
 
 /// The absolute path of the key file that encrypts states, if there is one and it can be evaluated.

@@ -71,25 +71,32 @@ pub(crate) fn change_arguments(change: Change) -> String {
         Change::Add(name) => format!("add {}", public_key(name)),
         Change::AddRecovery(name) => format!("add --recovery {}", public_key(name)),
         Change::SetPassphrase(_) => format!("add {PROVIDER}"),
-        Change::Remove(name) => format!("remove --revoked {}", listed_name(name)),
+        Change::Remove(name) => {
+            format!("remove --revoked --allow-no-recovery {}", listed_name(name))
+        }
     }
 }
 
 /// Returns the command that writes the module's guard file or its committed `encryption` block,
-/// and initializes the module. A Terragrunt unit needs no such command.
-pub(crate) fn prepare_module(repository: &Repository, module: usize) -> Option<String> {
+/// and initializes the module. A Terragrunt unit is initialized only to list its location.
+pub(crate) fn prepare_module(repository: &Repository, module: usize) -> String {
+    let directory = repository.directory(module);
     let (form, file) = match repository.modules[module].kind {
         Kind::Guard => ("guard", "keyhost_override.tf"),
         Kind::Block => ("hcl", "encryption.tf"),
-        Kind::Unit => return None,
+        Kind::Unit => {
+            return format!(
+                "cd {directory} && keyhost exec -- terragrunt run -- init && keyhost init && \
+                 rm -r .terragrunt-cache"
+            );
+        }
     };
     // keyhost parses the module's files, so the output is moved into the module only after keyhost
     // has finished.
-    Some(format!(
-        "cd {} && keyhost init --print {form} >$SANDBOX/printed && mv $SANDBOX/printed {file} && \
-         keyhost exec -- tofu init",
-        repository.directory(module)
-    ))
+    format!(
+        "cd {directory} && keyhost init --print {form} >$SANDBOX/printed && \
+         mv $SANDBOX/printed {file} && keyhost exec -- tofu init"
+    )
 }
 
 /// A command that prints a state's revision without `keyhost exec`, so that `tofu` decrypts it with

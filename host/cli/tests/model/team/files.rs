@@ -9,6 +9,7 @@ use crate::files::{Files, IGNORED, MAIN, encryption};
 use crate::identities::Identities;
 
 pub(crate) const KEY_FILE: &str = "keyhost.team";
+pub(crate) const LIST: &str = "keyhost.team.states";
 pub(crate) const CONFIGURATION: &str = "keyhost.hcl";
 
 pub(crate) fn checkout_name(checkout: usize) -> String {

@@ -219,7 +219,7 @@ impl Model {
         })
     }
 
-    /// Why `status --check --without` must fail for any person.
+    /// Why `status --check` must fail, also with `--without` for any person.
     pub(crate) fn obstacles(&self, checkout: usize) -> impl Iterator<Item = Refusal> {
         let states = self.states.keys();
         let problems = states.filter_map(move |id| self.problem(checkout, *id));

@@ -142,7 +142,7 @@ impl Planner {
 
     /// Plans a `rekey`. It re-encrypts every state that the actor can read, unless the state lists
     /// a member who is missing from the actor's key file, or that file is outdated. The command
-    /// fails if it has to skip any state.
+    /// fails if it has to skip any state, or a module has none.
     fn rekey(&mut self, mut actor: Actor) {
         let model = &mut self.model;
         // It is unspecified whether `rekey` needs the key of a team that has no states. If the
@@ -163,7 +163,8 @@ impl Planner {
                 reason => refusal = reason,
             }
         }
-        self.push(actor, Action::Rekey, refusal);
+        let gap = model.stateless().next().map(|_| Refusal::Absent);
+        self.push(actor, Action::Rekey, refusal.or(gap));
     }
 
     /// `status` is the most expensive check, so it runs only after a merge conflict, after a
@@ -177,8 +178,7 @@ impl Planner {
             return;
         }
         self.check_access(checkout);
-        let mut states = self.model.states.keys();
-        let refusal = states.find_map(|id| self.model.problem(checkout, *id));
+        let refusal = self.model.obstacles(checkout).next();
         self.push(operator(checkout), Action::Status, refusal);
     }
 }

@@ -35,7 +35,7 @@ pub(crate) enum Refusal {
     UndecidedProvider,
     /// `team verify` does not accept the key file as a successor of its `--base`.
     Diverged,
-    /// For `retire` and `--without`: a module has no local state, so another checkout may have it.
+    /// For `rekey` and the checks: a module has no local state, so another checkout may have it.
     Absent,
     /// For `--without`: the person may be able to read or forge a state.
     Access,

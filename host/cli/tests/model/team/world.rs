@@ -13,13 +13,14 @@ use std::{fs, io};
 
 use super::case::{Actor, Change, OUTSIDER, PEOPLE, RECOVERY_KEYS, Start};
 use super::commands;
-use super::files::{self, CONFIGURATION};
+use super::files::{self, CONFIGURATION, LIST};
 use super::key_file::Generation;
 use super::model::{Model, StateId};
 use super::oracle::Oracle;
 use super::plan::{Action, Launch, Stage};
 use super::refusal::Refusal;
 use crate::failure::{Checked, Counterexample, ensure};
+use crate::files::Files;
 use crate::identities::Identities;
 use crate::model::OPERATOR;
 use crate::sandbox::{Output, Sandbox};
@@ -80,6 +81,7 @@ impl World {
         let team_command =
             |team: &usize, arguments: &str| commands::team(&model.repository, *team, arguments);
         self.move_deleted(model, |present, away| fs::rename(present, away));
+        let lists = self.unlist_deleted(model);
         match action {
             Action::Create => self.create(model)?,
             Action::Tofu(launch) => self.tofu(stage, launch)?,
@@ -117,6 +119,7 @@ impl World {
             Action::Plant(plant) => self.plant(stage, plant)?,
             Action::Restore(id) => self.restore(model, *id),
         }
+        self.sandbox.write(&lists);
         self.move_deleted(model, |present, away| fs::rename(away, present));
         self.check_key_files(model)?;
         self.check_states(model)?;
@@ -144,6 +147,27 @@ impl World {
             let verb = if away.exists() { "without" } else { "with" };
             self.transcript.comment(&format!("{verb} {directory}"));
         }
+    }
+
+    /// Deletes the lines of the deleted modules, as someone would who thinks that their states are
+    /// gone too. Returns the lists as they were.
+    fn unlist_deleted(&self, model: &Model) -> Files {
+        let repository = &model.repository;
+        let mut before = Files::new();
+        for module in &model.deleted {
+            let team = repository.teams()[repository.modules[*module].team];
+            let directory = repository.directory(*module);
+            let name = directory.trim_start_matches(&format!("{team}/"));
+
+            let path = format!("{team}/{LIST}");
+            let text = self.read(&path);
+            let mut lines = Vec::from_iter(text.split_inclusive('\n'));
+            lines.retain(|line| !line.starts_with(&format!("{name} ")));
+            self.sandbox
+                .write(&[(path.clone().into(), lines.concat())].into());
+            before.entry(path.into()).or_insert(text);
+        }
+        before
     }
 
     fn enter(&mut self, checkout: usize) {
@@ -207,7 +231,7 @@ impl World {
             format!("mkdir -p {} && {init}", repository.teams()[file.team])
         });
         let modules = (0..repository.modules.len())
-            .filter_map(|module| commands::prepare_module(repository, module));
+            .map(|module| commands::prepare_module(repository, module));
         for command in teams.chain(modules) {
             let output = self.transcript.run(&self.sandbox, &command);
             ensure!(output.succeeded, UnexpectedFailure, "the setup failed");

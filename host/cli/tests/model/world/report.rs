@@ -54,18 +54,17 @@ pub(super) fn check_gaps(model: &Model, output: &Output) -> Checked {
     check_forms(model, output)
 }
 
-/// Checks the messages about the forms that need not fail a command, and that their correct twins
-/// get none.
+/// Checks the messages about the forms of a backend, and that their correct twins get none.
 fn check_forms(model: &Model, output: &Output) -> Checked {
     let modules = model.repository.modules.iter();
     for module in modules.filter(|module| module.form != Form::Plain) {
         let directory = module.directory();
-        let warning = format!("warning: {directory} may have other states");
-        let must_warn = module.form == Form::ByWorkspace;
+        let gap = format!("error: {directory} may have other states");
+        let has_gap = module.form == Form::ByWorkspace;
         ensure!(
-            output.stderr.contains(&warning) == must_warn,
+            output.stderr.contains(&gap) == has_gap,
             WrongReport,
-            "whether {directory} gets a warning must be {must_warn}"
+            "whether {directory} may have other states must be {has_gap}"
         );
 
         let offer = format!("{}\" {{}}`", module.name());

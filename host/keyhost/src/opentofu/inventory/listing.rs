@@ -86,7 +86,7 @@ impl Inventory<'_> {
         Ok(known)
     }
 
-    fn has_team_block(&self, config: &Path) -> bool {
+    pub(crate) fn has_team_block(&self, config: &Path) -> bool {
         encryption_blocks(config, &self.inputs)
             .unwrap_or_default()
             .iter()

@@ -108,6 +108,15 @@ fn written_backend(unit: &Unit, caller: &Caller) -> Written {
         .map(|file| absolute(&site.working, file));
 
     let backend = match (&command.words()[..], file) {
+        // `-reconfigure` ignores the saved backend, and copies only the states beside the module.
+        (["init", ..], _)
+            if command.flag("reconfigure") == Some(true)
+                && Backend::implicit(&site.working)
+                    .existing_local_states()
+                    .is_empty() =>
+        {
+            return Written::Nothing;
+        }
         (["init", ..], _) => match &site.next_backend {
             Some(next) => next.clone(),
             None => return Written::Unknown,

@@ -11,7 +11,6 @@
 mod destination;
 mod text;
 
-use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt;
@@ -143,13 +142,6 @@ impl StateList {
             digest: Some(destination.digest(&self.directory, &module)),
             module,
         }
-    }
-
-    pub(crate) fn digests(&self, destinations: &[Destination]) -> BTreeSet<Option<String>> {
-        destinations
-            .iter()
-            .map(|destination| self.record(destination).digest)
-            .collect()
     }
 
     /// Adds a location. Its line replaces the one that the module had before it was moved.

@@ -19,6 +19,7 @@ use std::path::{Path, PathBuf};
 
 use keyhost_config::lookup::relative;
 use keyhost_config::method::Method;
+use keyhost_config::module::guard_files;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_config::workspace;
@@ -38,7 +39,7 @@ use crate::opentofu::inventory::root_modules::{find_root_modules, find_unused_mo
 use crate::opentofu::inventory::{Gap, Inventory};
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::state_resolution::environment::Environment;
-use crate::opentofu::state_resolution::gap::Sign;
+use crate::opentofu::state_resolution::gap::{Sign, Suggestion};
 use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::neighbour::is_neighbour;
 use crate::opentofu::state_resolution::resolver::file_metadata;
@@ -142,7 +143,7 @@ impl Module<'_> {
         });
 
         if status.exists {
-            access.reached.locations.push(self.destination());
+            access.reached.add_state(self, &session);
         }
 
         // `TF_ENCRYPTION` has replaced settings of the configuration, so those were not examined.
@@ -193,7 +194,7 @@ impl Access {
         }
 
         // `other.found_key_files` is empty, because only `search` fills it.
-        self.reached.locations.extend(other.reached.locations);
+        self.reached.add_states_of(other.reached);
         self.teams.extend(other.teams);
         self.recipient_lists.extend(other.recipient_lists);
         for (config, blocks) in other.blocks_without_recipients {
@@ -229,16 +230,10 @@ impl Access {
             );
         }
 
-        // Such a module has no state here, and no `source` names it. It may be a root module with a
-        // local state, but just as well a child module that is used elsewhere.
-        for module in find_unused_modules(top)
-            .iter()
-            .filter(|module| *module != top)
-        {
-            let module = shown(&canonical(module));
-            self.limits.insert(format!(
-                "{module}, which may have a local state in another checkout"
-            ));
+        for module in find_unused_modules(top) {
+            if module != top {
+                self.add_unused_module(inventory, &lookup, &canonical(&module));
+            }
         }
 
         // If the user has named a configuration, it applies to every module, and no other counts.
@@ -252,6 +247,25 @@ impl Access {
                     .push(message!("cannot examine {}", shown(path), cause = error));
             }
         }
+    }
+
+    /// Such a module has no state here, and no `source` names it. It may be a child module that is
+    /// used elsewhere, or a root module whose state or generated backend is in another checkout.
+    /// Only a team key has a list that tells those apart.
+    fn add_unused_module(&mut self, inventory: &Inventory<'_>, lookup: &Lookup, module: &Path) {
+        let config = lookup.state_config(module, None).ok().flatten();
+        let has_list = config.is_some_and(|config| inventory.has_team_block(&config));
+        if has_list || guard_files(module).is_empty() {
+            self.limits.insert(format!(
+                "{}, which may have a local state in another checkout",
+                shown(module)
+            ));
+            return;
+        }
+
+        let declared = lookup.declared(module).unwrap_or_default();
+        let sign = Sign::NoBackend(Suggestion::new(&declared, module));
+        self.gaps.push(Gap::new(module, sign).explain());
     }
 
     fn add_unused_config(&mut self, inventory: &mut Inventory<'_>, path: &Path) -> Result<()> {

@@ -191,7 +191,9 @@ fn has_header(head: &[u8]) -> bool {
     memmem::find(head, HEADER.as_bytes()).is_some()
 }
 
-/// `-state=FILE` can give an encrypted state any name.
+/// `-state=FILE` can give an encrypted state any name. OpenTofu 1.12 indents the envelope.
 fn is_envelope(head: &[u8]) -> bool {
-    head.starts_with(br#"{"serial":"#) && memmem::find(head, br#","lineage":""#).is_some()
+    let mut head = head.to_vec();
+    head.retain(|byte| !byte.is_ascii_whitespace());
+    head.starts_with(br#"{"serial":"#) && memmem::find(&head, br#","lineage":""#).is_some()
 }

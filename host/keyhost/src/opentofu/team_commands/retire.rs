@@ -192,6 +192,16 @@ impl Retirement<'_> {
             .any(|generation| generation.reference == *reference && !generation.is_retired)
     }
 
+    /// How to leave out a module whose backend only another team can read. The list of states shows
+    /// if that leaves out too much.
+    fn other_team_advice(&self) -> String {
+        let directory = canonical(self.key.providers.config.directory());
+        format!(
+            "if its states have had their own key since the start, run the command again with `--config {}` and the directories of the other modules",
+            argument(&directory.join(FILE_NAME))
+        )
+    }
+
     /// How to leave out a neighbour that keyhost cannot examine.
     fn neighbour_advice(&self) -> String {
         let config = self.key.providers.config;

@@ -17,17 +17,18 @@ use super::key_files::Found;
 use crate::error::Result;
 use crate::git;
 use crate::keys::team::{file_of_states, for_reading_blocks};
+use crate::opentofu::agent::Session;
+use crate::opentofu::runner::module::Module;
 use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::standalone::load::load_nested_config;
 use crate::opentofu::state_resolution::state_list::{Conflicts, Destination, Record, StateList};
 use crate::opentofu::state_resolution::tree::Tree;
-use crate::paths::{argument, canonical, module_name, repository, shown};
+use crate::paths::{argument, canonical, module_name, repository, shown, target};
 
 /// What a check has examined.
 #[derive(Default)]
 pub(super) struct Reached {
-    /// The locations in which it found a state.
-    pub(super) locations: Vec<Destination>,
+    states: Vec<ReachedState>,
     /// The absolute directories that it searched, each with its rules.
     directories: Vec<(PathBuf, Lookup)>,
     /// The state files in them, which `-state=FILE` may have written.
@@ -36,7 +37,27 @@ pub(super) struct Reached {
     repositories: Vec<PathBuf>,
 }
 
+struct ReachedState {
+    location: Destination,
+    /// Whether its location's other workspaces may have other keys.
+    has_key_of_workspace: bool,
+    key_file: Option<PathBuf>,
+}
+
 impl Reached {
+    /// Records that the module's state in a workspace exists, and has been examined.
+    pub(super) fn add_state(&mut self, module: &Module<'_>, session: &Session) {
+        self.states.push(ReachedState {
+            location: module.destination(),
+            has_key_of_workspace: session.config().depends_on_workspace(),
+            key_file: file_of_states(session.providers()),
+        });
+    }
+
+    pub(super) fn add_states_of(&mut self, other: Self) {
+        self.states.extend(other.states);
+    }
+
     pub(super) fn add_search(&mut self, top: &Path, lookup: &Lookup, found: &Found) {
         self.directories.push((canonical(top), lookup.clone()));
         self.files.extend_from_slice(&found.state_files);
@@ -57,7 +78,15 @@ impl Reached {
     fn missed_lines(&self, key_file: &Path, is_revoked: bool) -> Result<Vec<Message>> {
         let list = StateList::require(key_file)?;
         let name = shown(&list.path);
-        let examined = list.digests(&self.locations);
+
+        // A state of another workspace's key says nothing about this key's states in its location.
+        let own = Some(target(key_file));
+        let examined: BTreeSet<_> = self
+            .states
+            .iter()
+            .filter(|state| !state.has_key_of_workspace || state.key_file == own)
+            .map(|state| list.record(&state.location).digest)
+            .collect();
         let is_missed = |record: &Record| match record.digest {
             None => !is_revoked,
             Some(_) => !examined.contains(&record.digest) && !self.has_file(&list, record),

@@ -2,6 +2,7 @@
 //!
 //! A change keeps the comments, blank lines and line endings that people have given the file.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use keyhost_secrets::message::{Message, message};
@@ -77,10 +78,17 @@ impl Text {
     /// An error starts with a colon and the line's number, to follow the file's name.
     pub(crate) fn parse(text: &str, conflicts: Conflicts) -> Result<Self, Message> {
         let mut lines = Vec::new();
+        // The records of both sides of the current conflict.
+        let mut merged = None;
         for (line, number) in text.lines().map(str::trim).zip(1..) {
             let is_marker = |marker: &&str| line.starts_with(marker);
             if CONFLICT_MARKERS.iter().any(is_marker) {
                 if conflicts == Conflicts::KeepBothSides {
+                    if line.starts_with('>') {
+                        lines.extend(merged.take().into_iter().flatten().map(Line::Record));
+                    } else {
+                        merged.get_or_insert(BTreeSet::new());
+                    }
                     continue;
                 }
                 return Err(message!(
@@ -101,8 +109,12 @@ impl Text {
                     help = "restore that line from Git"
                 )
             })?;
-            lines.push(Line::Record(record));
+            match &mut merged {
+                Some(records) => drop(records.insert(record)),
+                None => lines.push(Line::Record(record)),
+            }
         }
+        lines.extend(merged.into_iter().flatten().map(Line::Record));
 
         let newline = if text.contains("\r\n") { "\r\n" } else { "\n" };
         Ok(Self { lines, newline })

@@ -47,7 +47,7 @@ impl Retirement<'_> {
             let states = LazyCell::new(|| StatePaths::read(&lookup, &files));
             for path in &files {
                 if let Some(file) = Unreadable::at(path) {
-                    self.add_unreadable(&lookup, &states, &file);
+                    self.add_unreadable(&lookup, &file);
                     continue;
                 }
 
@@ -107,21 +107,14 @@ impl Retirement<'_> {
         ))
     }
 
-    /// An unreadable state file blocks, unless its module has another configuration. Another team's
-    /// state may be private, so it causes only a warning.
-    fn add_unreadable(&mut self, lookup: &Lookup, states: &StatePaths, file: &Unreadable) {
+    fn add_unreadable(&mut self, lookup: &Lookup, file: &Unreadable) {
         let directory = directory_of(&file.path);
         let declared = lookup.declared(&directory).unwrap_or_default();
-        let message = message!(
+        self.blockers.push(message!(
             "{file}",
             help = "make it readable; if it does not need this key, {}",
             Suggestion::new(&declared, &directory).exclude_file(&file.path)
-        );
-
-        match self.module_with_other_config(lookup, states, &file.path) {
-            Some(_) => self.key.providers.user.warn_once(&message),
-            None => self.blockers.push(message),
-        }
+        ));
     }
 
     fn loose_file_blocker(

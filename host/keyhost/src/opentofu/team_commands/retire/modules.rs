@@ -80,6 +80,8 @@ impl Retirement<'_> {
                 && is_neighbour(&inventory.lookup(&entry.directory), &source)
             {
                 blocker = blocker.without_help().help(self.neighbour_advice());
+            } else if usage == KeyFileUse::ParentOfOtherTeam {
+                blocker = blocker.help(self.other_team_advice());
             }
             self.blockers.push(blocker);
         }
@@ -123,28 +125,24 @@ impl Retirement<'_> {
         // A `*` in the declared settings should apply to at least one of the workspaces.
         let unmatched_wildcard = module.wildcard_gap(&workspaces);
 
-        // The list may show that a location once had this key, although no workspace has it now.
         let agent = module.runner.agent();
+        let is_listed = self.is_listed(location);
         let mut affected = Vec::new();
-        for workspace in &workspaces {
-            if self.use_by(agent, &module.unit(workspace)?) != KeyFileUse::None {
-                affected.push(workspace.clone());
-            }
-        }
-        if affected.is_empty() && self.is_listed(location) {
-            affected = workspaces;
-        }
-
         let mut has_state = false;
-        for workspace in &affected {
+        for workspace in workspaces {
+            // The list may show that a location once had this key, although it has another now.
+            let unit = module.unit(&workspace)?;
+            let had_key = is_listed && !unit.loaded.config.depends_on_workspace();
+            if !had_key && self.use_by(agent, &unit) == KeyFileUse::None {
+                continue;
+            }
+
             let name = match workspace.as_str() {
                 workspace::DEFAULT => name.to_owned(),
                 other => format!("{name} (workspace {})", sanitize(other)),
             };
-            has_state |= self.examine_workspace(&module, workspace, &name)?;
-        }
-        if has_state {
-            self.reached.locations.push(location.destination());
+            has_state |= self.examine_workspace(&module, &workspace, &name)?;
+            affected.push(workspace);
         }
 
         self.add_unlisted_workspace(&module, &mut affected)?;

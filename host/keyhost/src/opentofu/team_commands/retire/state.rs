@@ -58,6 +58,9 @@ impl Retirement<'_> {
             }
         }
 
+        if status.exists {
+            self.reached.add_state(module, &session);
+        }
         Ok(status.exists)
     }
 

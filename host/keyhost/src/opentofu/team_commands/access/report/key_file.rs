@@ -21,6 +21,7 @@ use crate::git;
 use crate::keys::team::contents::{Contents, Generation};
 use crate::keys::team::file::KeyFile;
 use crate::keys::team::member::Holder;
+use crate::keys::team::member::NamedKey;
 use crate::opentofu::team_commands::access::{State, TeamUse};
 use crate::paths::shown;
 
@@ -182,6 +183,14 @@ impl Check<'_> {
             self.add_manual_step(format!(
                 "Have {who} add another member to {file}, or replace it like a lost key file."
             ));
+        }
+
+        let is_own = |key: &NamedKey| self.person.has(&key.id());
+        if !contents.recovery.is_empty() && contents.recovery.iter().all(is_own) {
+            self.add_manual_step(format!(
+                "Add another recovery key to {file} with `keyhost team add --recovery FILE`, or it will have none."
+            ));
+            remove.push("--allow-no-recovery".to_owned());
         }
 
         // `add` comes first, because `remove` fails while a provider's block differs from what the
