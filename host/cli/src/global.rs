@@ -258,6 +258,10 @@ impl Callbacks for TerminalCallbacks {
         stderr::warning(warning);
     }
 
+    fn announce_change(&self, message: &str) {
+        stderr::prominent_note(&format!("note: {message}"));
+    }
+
     fn announce_wait(&self, message: &str) {
         stderr::on_terminal(message);
     }

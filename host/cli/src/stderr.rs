@@ -73,6 +73,13 @@ fn copy_warning(text: &str) {
     }
 }
 
+/// Like [`note`], and also reaches the user if `tofu` hides this process's output.
+pub(crate) fn prominent_note(text: &str) {
+    append_to_log(text);
+    note(text);
+    copy_to_terminal(text);
+}
+
 fn copy_to_terminal(text: &str) {
     if COPIES_WARNINGS.load(Ordering::Relaxed) {
         relay::to_terminal(text);
@@ -199,9 +206,7 @@ impl LogSink for StderrLog {
     fn decision(&self, module: &str, message: &str) {
         if self.shows_decisions() {
             let text = shown_text::lines(&format!("debug: module \"{module}\": {message}"));
-            append_to_log(&text);
-            note(&text);
-            copy_to_terminal(&text);
+            prominent_note(&text);
         }
     }
 

@@ -1,6 +1,7 @@
 //! Configuration source text, and errors that point into it.
 
 use std::ops::Range;
+use std::sync::OnceLock;
 use std::{fmt, io};
 
 use keyhost_secrets::message::{Explain, Message, message};
@@ -21,6 +22,8 @@ pub struct Source {
     /// of offsets.
     pub(crate) start: usize,
     pub(crate) secret: bool,
+    /// The offset in `text` at which each line starts.
+    line_starts: OnceLock<Vec<usize>>,
 }
 
 impl fmt::Debug for Source {
@@ -55,6 +58,7 @@ impl Source {
             text: Zeroizing::new(text),
             start: 0,
             secret: false,
+            line_starts: OnceLock::new(),
         }
     }
 
@@ -160,10 +164,14 @@ impl Source {
     /// The one-based line and column of an offset.
     fn position(&self, offset: usize) -> (usize, usize) {
         let end = offset.saturating_sub(self.start);
-        let before = &self.text[..self.text.floor_char_boundary(end)];
-        let line = before.matches('\n').count() + 1;
-        let start = before.rfind('\n').map_or(0, |position| position + 1);
-        (line, before[start..].chars().count() + 1)
+        let end = self.text.floor_char_boundary(end);
+
+        let starts = self.line_starts.get_or_init(|| {
+            let later = self.text.match_indices('\n').map(|(at, _)| at + 1);
+            [0].into_iter().chain(later).collect()
+        });
+        let line = starts.partition_point(|start| *start <= end);
+        (line, self.text[starts[line - 1]..end].chars().count() + 1)
     }
 }
 

@@ -215,3 +215,20 @@ fn webpki_error(error: &rustls::Error) -> Option<&webpki::Error> {
         _ => None,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::normalize;
+
+    #[test]
+    fn a_certificate_in_utf_16_reads_like_one_in_utf_8() {
+        let pem = "-----BEGIN CERTIFICATE-----\r\nAAAA\r\n-----END CERTIFICATE-----\r\n";
+        let units = "\u{feff}".encode_utf16().chain(pem.encode_utf16());
+        let bytes: Vec<_> = units.flat_map(u16::to_le_bytes).collect();
+
+        assert_eq!(
+            *normalize(&bytes[..].into()),
+            b"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----"
+        );
+    }
+}

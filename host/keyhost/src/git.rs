@@ -13,6 +13,7 @@ pub(crate) mod key_file;
 
 use std::collections::HashSet;
 use std::ffi::{OsStr, OsString};
+use std::io::Write;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -20,6 +21,7 @@ use std::{env, io};
 
 use keyhost_config::module::is_module_file;
 use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::threads::side_by_side;
 use keyhost_secrets::{env_path, shown_text};
 
 use crate::paths::{canonical, directory_of, repository};
@@ -78,6 +80,18 @@ pub fn is_listed_by_git(path: &Path, options: &[&str]) -> bool {
         .collect();
     try_output(&canonical(path.parent().unwrap_or(path)), &arguments)
         .is_some_and(|list| !list.is_empty())
+}
+
+/// A tracked file of the worktree `top` that contains `secret`, which must be a single line.
+pub(crate) fn tracked_file_with(top: &Path, secret: &str) -> Option<PathBuf> {
+    if secret.is_empty() || secret.contains('\n') {
+        return None;
+    }
+
+    let search = ["grep", "-lzF", "--no-color", "-f", "-"];
+    let names = output_with_input(top, &search, secret.as_bytes()).ok()?;
+    let first = names.split(|byte| *byte == 0).next()?;
+    Some(top.join(OsStr::from_bytes(first)))
 }
 
 /// Whether the repository around the absolute directory `top` has it as a submodule. Returns `false`
@@ -180,7 +194,27 @@ fn output(directory: &Path, arguments: &[impl AsRef<OsStr>]) -> Result<Vec<u8>, 
     stdout(output)
 }
 
+/// Like [`output`], with `input` as Git's standard input.
+fn output_with_input(
+    directory: &Path,
+    arguments: &[&str],
+    input: &[u8],
+) -> Result<Vec<u8>, Message> {
+    let run = || {
+        let (reader, mut writer) = io::pipe()?;
+        // The command must be dropped, or a Git that ends early would leave the writer waiting.
+        let read = move || command(directory, arguments).stdin(reader).output();
+        let (output, _) = side_by_side(read, move || writer.write_all(input));
+        output
+    };
+    stdout(run().map_err(|error| message!("cannot run git: {error}"))?)
+}
+
 fn run(directory: &Path, arguments: &[impl AsRef<OsStr>]) -> io::Result<Output> {
+    command(directory, arguments).stdin(Stdio::null()).output()
+}
+
+fn command(directory: &Path, arguments: &[impl AsRef<OsStr>]) -> Command {
     let mut git = Command::new("git");
     // Disable fsmonitor and fetching, which both run programs that the repository configures.
     git.args(["-c", "core.fsmonitor=false"]).args(arguments);
@@ -193,7 +227,8 @@ fn run(directory: &Path, arguments: &[impl AsRef<OsStr>]) -> io::Result<Output> 
         git.env_remove("GIT_DIR");
     }
 
-    git.current_dir(directory).stdin(Stdio::null()).output()
+    git.current_dir(directory);
+    git
 }
 
 fn stdout(output: Output) -> Result<Vec<u8>, Message> {

@@ -211,6 +211,12 @@ fn check_config(global: &Global, report: &mut Report) {
     let has_key_problem = report.exit_code.is_some();
 
     check_secret_files(global, &config, report);
+    if !has_agent
+        && report.exit_code.is_none()
+        && let Some(problem) = providers.tracked_passphrase()
+    {
+        report.add("git", Err(problem.into()));
+    }
     check_components(global, &config, report);
 
     // The methods would repeat the error of a key provider or a variable.

@@ -128,6 +128,7 @@ struct Report {
     errors: Vec<anyhow::Error>,
     backups: BTreeSet<PathBuf>,
     backup_failures: Vec<Message>,
+    old_copies: Vec<PathBuf>,
     changed_lists: BTreeSet<PathBuf>,
     guards: BTreeSet<PathBuf>,
     /// By their `team retire` command, without its own options.
@@ -172,6 +173,7 @@ impl Report {
         self.key_versions.add(&result.member_versions, advice);
         self.backup_failures
             .extend_from_slice(&result.backup_failures);
+        self.old_copies.extend(result.old_copy.clone());
         if result.needs_retire || result.has_forgeable_fallback {
             let retire = advice.command("keyhost team retire");
             let retirement = self.retirements.entry(retire).or_insert(Retirement {
@@ -248,6 +250,13 @@ impl Report {
 
     fn note_next_steps(&self, command: &Rekey) {
         lists::note_changed(self.changed_lists.iter().cloned());
+        if !self.old_copies.is_empty() {
+            let paths = self.old_copies.iter().map(|path| files::shown(path));
+            stderr::note(&format!(
+                "note: keyhost cannot detect a typo in the new passphrase, so it kept these copies with the old key:\n  {}\nDelete them once `keyhost status --check` passes with the passphrase from your records.",
+                Vec::from_iter(paths).join("\n  ")
+            ));
+        }
         if self.rekeyed > 0 && !command.dry_run && command.migrate_to.is_none() {
             stderr::note(
                 "note: old bucket versions, backups and commits are not re-encrypted; delete them or change the secrets in them",

@@ -101,7 +101,7 @@ impl Global {
 
         // Report an unusable `--recovery-identity` now, and not when a state first needs it.
         if let Some(identity) = &self.recovery_identity {
-            identity.load()?;
+            identity.load_with(self.callbacks())?;
         }
 
         // Unless the user named a configuration, the agent searches for that of each module.

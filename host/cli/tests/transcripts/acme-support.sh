@@ -91,7 +91,8 @@ apply() { brief keyhost exec -- tofu apply "$@"; }
 planned() {
     keyhost state decrypt "$@" >plan.zip &&
         python3 -m zipfile --extract plan.zip plan &&
-        grep -ao planned-secret plan/tfplan | uniq
+        grep -ao planned-secret plan/tfplan | uniq &&
+        rm -r plan
 }
 
 # master_key [FILE]: prints the name of the master key that a state needs.

@@ -53,6 +53,7 @@ follow() {
     local command
     command=$(quoted "$1") || return
     echo "$command"
+    command=${command% MEMBER}
     [ $# = 1 ] || command="${command% FILE} \"\$@\""
     quietly sh -c "$command" sh "${@:2}"
 }

@@ -4,6 +4,7 @@
 #[cfg(test)]
 mod tests;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 
@@ -31,7 +32,11 @@ const WILDCARD: char = '*';
 pub struct States {
     exclude: Vec<Pattern>,
     /// The `module` blocks, with their patterns unexpanded.
-    pub modules: Vec<Declaration>,
+    modules: Vec<Declaration>,
+    /// The positions in `modules` of the blocks for each label, in Unicode NFC.
+    by_label: BTreeMap<PathBuf, Vec<usize>>,
+    /// The positions of the blocks whose label is a pattern.
+    patterns: Vec<usize>,
 }
 
 /// A `module` block, which declares one backend location of a module.
@@ -119,9 +124,42 @@ impl States {
 
         for module in block.body.blocks("module") {
             let place = sources.of(&module.span).place(&module.span);
-            self.modules.push(declaration(evaluator, module, place)?);
+            let block = declaration(evaluator, module, place)?;
+
+            let position = self.modules.len();
+            let label = composed(&block.directory);
+            self.by_label.entry(label).or_default().push(position);
+            self.patterns.extend(block.is_pattern().then_some(position));
+            self.modules.push(block);
         }
         Ok(())
+    }
+
+    /// The `module` blocks, with their patterns unexpanded.
+    pub fn modules(&self) -> &[Declaration] {
+        &self.modules
+    }
+
+    /// The blocks whose label names or matches `directory`, which is relative to the configuration.
+    pub fn blocks_of(&self, directory: &Path) -> impl Iterator<Item = &Declaration> {
+        let named = self
+            .by_label
+            .get(&composed(directory))
+            .into_iter()
+            .flatten();
+        BTreeSet::from_iter(named.chain(&self.patterns))
+            .into_iter()
+            .map(|position| &self.modules[*position])
+            .filter(move |block| block.applies_to(directory))
+    }
+
+    /// The same `module` blocks, without `exclude`.
+    #[must_use]
+    pub fn without_exclusions(self) -> Self {
+        Self {
+            exclude: Vec::new(),
+            ..self
+        }
     }
 
     /// The declared locations of the module at `path`, which is `directory` relative to the
@@ -140,10 +178,8 @@ impl States {
             |file: &str| !self.excludes(directory) && self.excludes(&joined(directory, file));
 
         let mut locations = Vec::new();
-        for module in &self.modules {
-            if module.applies_to(directory) {
-                locations.extend(module.with_stored_names(path).expand(path, is_excluded)?);
-            }
+        for module in self.blocks_of(directory) {
+            locations.extend(module.with_stored_names(path).expand(path, is_excluded)?);
         }
         Ok(locations)
     }

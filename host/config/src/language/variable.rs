@@ -446,7 +446,10 @@ pub(super) fn read_file<'a>(
 ) -> Result<(), ConfigError> {
     let mut sources = Sources::new(shown_text::path(path));
     let source = sources.add(context.read(path)?);
-    let body = Syntax::of_variables(path, source).parse(source, &VARIABLES_FILE)?;
+    let variables = Vec::from_iter(variables);
+    let is_wanted = |name: &str| variables.iter().any(|(own, _)| own.as_ref() == name);
+    let syntax = Syntax::of_variables(path, source);
+    let body = syntax.parse_selected(source, &VARIABLES_FILE, &is_wanted)?;
     let evaluator = Evaluator::new(&sources, scope);
 
     // Ignore undeclared variables, because a file may serve several configurations.

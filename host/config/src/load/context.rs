@@ -126,7 +126,11 @@ impl Context {
     #[doc(hidden)]
     pub fn variables_in(&self, path: &Path) -> Result<Vec<String>, ConfigError> {
         let source = self.read(path)?;
-        let body = Syntax::of_variables(path, &source).parse(&source, &VARIABLES_FILE)?;
+        let body = Syntax::of_variables(path, &source).parse_selected(
+            &source,
+            &VARIABLES_FILE,
+            &|_| false,
+        )?;
         Ok(body
             .attributes
             .into_iter()

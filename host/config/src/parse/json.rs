@@ -31,14 +31,28 @@ pub(crate) const STRICT: ParseOptions = ParseOptions {
     allow_extended_string_escapes: false,
 };
 
-pub(super) fn parse(source: &Source, layout: &Layout) -> Result<Body, ConfigError> {
+/// A top-level property that is not wanted gets `null` for its value.
+pub(super) fn parse(
+    source: &Source,
+    layout: &Layout,
+    is_wanted: &dyn Fn(&str) -> bool,
+) -> Result<Body, ConfigError> {
     let repaired = is_module_file(source.name()).then(|| without_lone_surrogates(source.text()));
     let text = repaired.as_ref().map_or(source.text(), |text| text);
-    let parsed =
-        jsonc_parser::parse_to_ast(text, &CollectOptions::default(), &STRICT).map_err(|error| {
+    let mut parsed = jsonc_parser::parse_to_ast(text, &CollectOptions::default(), &STRICT)
+        .map_err(|error| {
             let message = format!("invalid JSON: {}", error.kind());
             source.error_at(error.line_display(), error.column_display(), message)
         })?;
+
+    if let Some(Value::Object(object)) = &mut parsed.value {
+        for property in &mut object.properties {
+            if !is_wanted(property.name.as_str()) {
+                let range = property.value.range();
+                property.value = Value::NullKeyword(ast::NullKeyword { range });
+            }
+        }
+    }
 
     match &parsed.value {
         Some(Value::Object(object)) => body(source, object, layout),

@@ -31,6 +31,15 @@ const REPEATED_KEY: &str = "redefined object key";
 const MAXIMUM_REPEATS: usize = 64;
 
 pub(crate) fn parse(source: &Source, layout: &Layout) -> Result<Body, ConfigError> {
+    parse_selected(source, layout, &|_| true)
+}
+
+/// Like [`parse`], but an attribute that is not wanted may get a placeholder for its value.
+pub(super) fn parse_selected(
+    source: &Source,
+    layout: &Layout,
+    is_wanted: &dyn Fn(&str) -> bool,
+) -> Result<Body, ConfigError> {
     if let Some(scanned) = scanner::scan(source.text().as_bytes())
         && let Ok(plain) = str::from_utf8(&scanned.plain)
     {
@@ -38,6 +47,7 @@ pub(crate) fn parse(source: &Source, layout: &Layout) -> Result<Body, ConfigErro
             source,
             plain,
             is_for_opentofu: layout.is_opentofus(),
+            is_wanted,
         };
         return file.body(&scanned.items, layout);
     }
@@ -82,6 +92,7 @@ struct ScannedFile<'a> {
     plain: &'a str,
     /// Whether the file is written for OpenTofu, and so may use syntax that the parser lacks.
     is_for_opentofu: bool,
+    is_wanted: &'a dyn Fn(&str) -> bool,
 }
 
 /// A syntax error, with its offset in the file.
@@ -108,12 +119,13 @@ impl ScannedFile<'_> {
                 // keyhost may never need some attributes, such as a module's local values. Their
                 // syntax errors wait until they are evaluated.
                 let error_can_wait = || self.is_for_opentofu && layout.is_lazy(name);
-                let value = match self.value(item) {
-                    Ok(value) => value,
-                    Err(SyntaxError { at, message }) if error_can_wait() => {
+                let value = match (self.is_wanted)(name).then(|| self.value(item)) {
+                    None => unreadable::placeholder(span.clone(), &message!("it was not parsed")),
+                    Some(Ok(value)) => value,
+                    Some(Err(SyntaxError { at, message })) if error_can_wait() => {
                         unreadable::placeholder(self.span(at, item.end), &message)
                     }
-                    Err(error) => return Err(self.error(error)),
+                    Some(Err(error)) => return Err(self.error(error)),
                 };
                 let name = name.to_owned();
                 body.attributes.push(Attribute { name, span, value });

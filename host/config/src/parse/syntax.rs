@@ -37,9 +37,20 @@ impl Syntax {
 
     /// Parses a source, and validates it against `layout`.
     pub(crate) fn parse(self, source: &Source, layout: &Layout) -> Result<Body, ConfigError> {
+        self.parse_selected(source, layout, &|_| true)
+    }
+
+    /// Like [`Self::parse`], but only the attributes that are wanted get their values. The parser
+    /// takes quadratic time for an object, and a variables file may have a large one for the module.
+    pub(crate) fn parse_selected(
+        self,
+        source: &Source,
+        layout: &Layout,
+        is_wanted: &dyn Fn(&str) -> bool,
+    ) -> Result<Body, ConfigError> {
         let body = match self {
-            Self::Hcl => native::parse(source, layout)?,
-            Self::Json => json::parse(source, layout)?,
+            Self::Hcl => native::parse_selected(source, layout, is_wanted)?,
+            Self::Json => json::parse(source, layout, is_wanted)?,
         };
         layout.check(source, &body)?;
         Ok(body)

@@ -101,8 +101,19 @@ impl DefaultBranch {
             return Ok(Vec::new());
         }
 
-        let list = ["--literal-pathspecs", "ls-tree", "-z", &self.commit, "--"].map(OsStr::new);
-        let listed = output(&self.top, &[&list[..], &names].concat()).map_err(|_| {
+        self.list(&[&[self.commit.as_ref(), "--".as_ref()], &names[..]].concat())
+    }
+
+    /// The branch's files that have one of these `names`, in any directory.
+    pub(crate) fn entries_named(&self, names: &[&str]) -> Result<Vec<Entry>, Message> {
+        let mut entries = self.list(&["-r".as_ref(), self.commit.as_ref()])?;
+        entries.retain(|entry| names.iter().any(|name| entry.path.ends_with(name)));
+        Ok(entries)
+    }
+
+    fn list(&self, arguments: &[&OsStr]) -> Result<Vec<Entry>, Message> {
+        let list = ["--literal-pathspecs", "ls-tree", "-z"].map(OsStr::new);
+        let listed = output(&self.top, &[&list[..], arguments].concat()).map_err(|_| {
             let top = shell_word(&shown_text::path(&relative(&self.top).join(".")));
             unfetched(self.name, &format!("git -C {top} ls-tree -r {}", self.name))
         })?;

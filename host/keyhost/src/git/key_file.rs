@@ -18,7 +18,7 @@ use tempfile::NamedTempFile;
 
 use super::branches::narrowed_remote;
 use super::default_branch::DefaultBranch;
-use super::{blob, is_in_repository, object_name, output, try_output};
+use super::{blob, is_in_repository, object_name, output, output_with_input, try_output};
 use crate::keys::team::file::HEADER;
 use crate::paths::{canonical, directory_of};
 
@@ -135,8 +135,9 @@ pub(crate) fn all_versions(
 
     let filters = LazyCell::new(|| filters_in_history(root));
     let mut versions = Vec::new();
-    for (path, id) in written_files(&changes) {
-        let stored = output(root, &["cat-file", "blob", id])?;
+    let files = written_files(&changes);
+    let contents = blobs(root, files.iter().map(|(_, id)| *id))?;
+    for ((path, id), stored) in files.into_iter().zip(contents) {
         let mut path_option = OsString::from("--path=");
         path_option.push(path);
 
@@ -152,6 +153,28 @@ pub(crate) fn all_versions(
         });
     }
     Ok(versions)
+}
+
+/// Reads objects with one process. Git prints `ID blob SIZE`, the contents and a line break for each.
+fn blobs<'a>(root: &Path, ids: impl Iterator<Item = &'a str>) -> Result<Vec<Vec<u8>>, Message> {
+    let ids = Vec::from_iter(ids);
+    let printed = output_with_input(root, &["cat-file", "--batch"], ids.join("\n").as_bytes())?;
+
+    let mut rest = &printed[..];
+    let mut next = || {
+        let (header, body) = rest.split_at(memchr::memchr(b'\n', rest)?);
+        let size: usize = str::from_utf8(header)
+            .ok()?
+            .rsplit(' ')
+            .next()?
+            .parse()
+            .ok()?;
+        rest = body.get(size + 2..)?;
+        Some(body[1..=size].to_vec())
+    };
+    ids.iter()
+        .map(|id| next().ok_or_else(|| message!("the clone lacks the object {id}")))
+        .collect()
 }
 
 /// The path and the new object of each regular file in the output of `git log --raw -z`, which has

@@ -27,6 +27,11 @@ pub trait Callbacks: Send + Sync {
         self.warn(&warning.to_string());
     }
 
+    /// Says that keyhost has changed a file that should be committed. By default, this is a warning.
+    fn announce_change(&self, message: &str) {
+        self.warn(message);
+    }
+
     /// Says what keyhost has begun to wait for, such as a state's lock.
     fn announce_wait(&self, _message: &str) {}
 

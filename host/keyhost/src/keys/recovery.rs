@@ -18,7 +18,7 @@ use keyhost_native::age::{Identities, Recipients};
 use keyhost_secrets::message::{Explain, Message, message};
 
 use super::cache::Cache;
-use super::callbacks::{Callbacks, Unattended, prompter};
+use super::callbacks::{Callbacks, prompter};
 use super::key_provider::KeyProviders;
 use super::key_provider::metadata::StoredMetadata;
 use super::key_provider::output::{DecryptionKey, Output};
@@ -49,18 +49,9 @@ impl RecoveryIdentity {
         }
     }
 
-    /// Reads the file now, so that its passphrase is requested before `tofu` starts. keyhost then
-    /// shows all prompts of this identity itself, even if the key providers have callbacks; use
-    /// [`RecoveryIdentity::load_with`] to answer them.
-    ///
-    /// # Errors
-    /// [`Error::Recovery`] if the file has no usable key.
-    pub fn load(&self) -> Result<()> {
-        self.load_with(Arc::new(Unattended))
-    }
-
-    /// Like [`RecoveryIdentity::load`], but `callbacks` get the prompts of this identity, now and
-    /// later. An identity that is not loaded in advance uses the callbacks of the key providers.
+    /// Reads the file now, so that its passphrase is requested before `tofu` starts. `callbacks` get
+    /// the prompts of this identity, now and later. An identity that is not loaded in advance uses
+    /// the callbacks of the key providers.
     ///
     /// # Errors
     /// [`Error::Recovery`] if the file has no usable key.

@@ -15,7 +15,7 @@ use keyhost_config::target::{NamedMethod, Target, TargetName};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::threads::side_by_side;
 
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, failure};
 use crate::keys::envelope::{
     Contents, Envelope, EnvelopeError, Identity, Kind, ParseExtent, is_plan,
 };
@@ -356,8 +356,10 @@ impl<'a> StateEncryption<'a> {
         if self.target.name != TargetName::Storage {
             super::overridden::check(self.providers)?;
         }
-        if let Some(provider) = method.key_provider() {
-            super::team::branch::check_key_file(self.providers, provider)?;
+        if let Some(provider) = method.key_provider()
+            && let Some(refusal) = super::team::branch::outdated_key_file(self.providers, provider)
+        {
+            return Err(failure(refusal));
         }
 
         method::new_key(method.keys(), self.providers).map_err(|cause| Error::NoKey {

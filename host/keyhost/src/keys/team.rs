@@ -98,8 +98,7 @@ pub(crate) struct Teams {
     attempts: Mutex<Attempts>,
     /// Whether data of a retired generation is decrypted. See [`KeyProviders::allow_retired`].
     pub(crate) allows_retired: bool,
-    /// The results of [`branch::check_key_file`], so that Git runs once for many files.
-    compared: Mutex<BTreeMap<Address, std::result::Result<(), Message>>>,
+    comparisons: branch::Comparisons,
 }
 
 impl Teams {

@@ -59,6 +59,7 @@ use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::output::{DecryptionKey, Output};
 use crate::keys::key_provider::selection::writer;
 use crate::keys::recovery;
+use crate::opentofu::state_resolution::program::Programs;
 use crate::paths::{canonical, directory_of};
 use difference::Comparison;
 use invocation::Invocation;
@@ -103,8 +104,7 @@ pub struct Agent {
     passphrase_variables: Mutex<BTreeSet<OsString>>,
     /// The lists of states that have changed, of which the user has not been told.
     pub(crate) changed_lists: Mutex<BTreeSet<PathBuf>>,
-    /// The warnings about the choice of a key, in order.
-    key_warnings: Mutex<Vec<Message>>,
+    pub(crate) programs: Programs,
     /// The text of every warning that has been shown.
     warnings: Mutex<BTreeSet<String>>,
 }
@@ -141,7 +141,7 @@ impl Agent {
             without_workspaces: Mutex::default(),
             passphrase_variables: Mutex::default(),
             changed_lists: Mutex::default(),
-            key_warnings: Mutex::default(),
+            programs: Programs::default(),
             warnings: Mutex::default(),
         })
     }
@@ -220,14 +220,15 @@ impl Agent {
         }
     }
 
-    /// `keyhost exec` tells the user after its command. Other callers have only warnings for that.
+    /// `exec` tells the user after `tofu` has ended. Under a shell or script, that could be hours later.
     pub(crate) fn announce_changed_list(&self, list: PathBuf) {
         if self.options.defers_errors {
             self.changed_lists.lock().insert(list);
             return;
         }
         let name = crate::paths::shown(&list);
-        self.warn(&Message::new(format!("{name} has a new line: commit it")));
+        let message = format!("updated the list of states in {name}: commit it");
+        self.options.callbacks.announce_change(&message);
     }
 
     /// The lists of states that have changed since the last call, and should be committed.
@@ -246,29 +247,6 @@ impl Agent {
         let lookup = &self.resolver.lookup;
         if let Some(warning) = lookup.used_tree().and_then(|tree| lookup.omissions(&tree)) {
             self.warn(&warning);
-        }
-    }
-
-    /// Shows a warning about the choice of a key once, and keeps it for the end of the command.
-    pub(crate) fn warn_about_key(&self, warning: &Message) {
-        // `keyhost exec` defers them for `plan`, which asks for no approval, to the command's end.
-        if !self.options.defers_key_warnings {
-            self.warn(warning);
-        }
-
-        let mut kept = self.key_warnings.lock();
-        if !kept.contains(warning) {
-            kept.push(warning.clone());
-        }
-    }
-
-    /// Shows the warnings about the choice of a key after the command, whose output has buried
-    /// them. A warning that was deferred appears here for the first time.
-    #[doc(hidden)]
-    pub fn repeat_key_warnings(&self) {
-        let warnings = std::mem::take(&mut *self.key_warnings.lock());
-        for warning in warnings {
-            self.options.callbacks.warn_message(&warning);
         }
     }
 

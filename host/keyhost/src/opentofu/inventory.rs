@@ -36,7 +36,7 @@ use keyhost_config::{Context, workspace};
 
 use super::agent::{Agent, Options};
 use super::encryption::Encryption;
-use super::runner::module::Module;
+use super::runner::module::{InitKeys, Module};
 use super::runner::{Launch, Runner};
 use super::server::Server;
 use super::state_resolution::environment::Environment;
@@ -210,6 +210,13 @@ impl<'a> Inventory<'a> {
             ..
         } = location;
         Module::at(self.runner(*server), inner.clone(), launch.clone())
+    }
+
+    /// Like [`Self::open`], for a caller that will examine the default workspace, and write nothing.
+    pub(crate) fn open_for_reading(&self, location: &Location) -> Result<Module<'_>> {
+        let runner = self.runner(location.server);
+        let launch = location.launch.clone();
+        Module::with_init_keys(runner, location.inner.clone(), launch, InitKeys::ReadOnly)
     }
 
     /// The agent that serves a directory.

@@ -12,6 +12,8 @@
 //! 4. Read the result back. Only then is the file replaced, or the spare copy deleted.
 //! 5. Re-encrypt the state's [backups].
 //!
+//! A local state that the agent's keys decrypt needs no `tofu` for steps 2 to 4. See [`direct`].
+//!
 //! `tofu` gets its keys from keyhost's *agent*, which thereby sees which method decrypts the state,
 //! and can refuse a write. A [`Unit`] is one state with its configuration.
 //!
@@ -19,13 +21,16 @@
 //! its serial check if the stored state is empty, so it would undo a concurrent `destroy`.
 
 mod backups;
+mod direct;
 mod listing;
 mod local_copy;
+mod locked_state;
+mod old_state;
 mod snapshot;
 mod spare_copy;
 mod uncommitted;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -40,6 +45,7 @@ use super::agent::readers::{access_changes, context_changes};
 use super::agent::watch::Watch;
 use super::encryption::{Access, Encryption};
 use super::runner::first_keys::{FirstKeys, KeyDescription};
+use super::runner::lock_wait::LockWait;
 use super::runner::messages::NO_MATCH;
 use super::runner::module::Module;
 use super::server::checks::check_own_block;
@@ -60,6 +66,7 @@ use crate::keys::state::fallbacks;
 use crate::keys::team::versions::{MemberVersion, member_versions};
 use crate::keys::team::{Team, require_own_access};
 use local_copy::LocalCopy;
+use locked_state::LockedState;
 use snapshot::{Snapshot, take_snapshot};
 use spare_copy::SpareCopy;
 use uncommitted::require_saved_generation;
@@ -102,19 +109,27 @@ pub struct Rekeyed {
     pub reader_changes: Vec<String>,
     /// Describes each backup of the state that keeps an earlier key.
     pub backup_failures: Vec<Message>,
+    /// A copy of the state under its old key, in case the new passphrase was mistyped.
+    pub old_copy: Option<PathBuf>,
 }
 
-/// What a [`Rekeyed`] says about the state that was replaced.
+/// The state that is being replaced.
 struct Before {
     metadata: StoredMetadata,
+    /// Whether the method that encrypts new states decrypted it.
+    has_own_key: bool,
     is_unencrypted: bool,
+    /// Where its [old ciphertext](old_state) is kept.
+    copy: Option<PathBuf>,
 }
 
 impl Before {
     fn of(snapshot: &Snapshot) -> Self {
         Self {
             metadata: snapshot.metadata.clone(),
+            has_own_key: snapshot.has_own_key,
             is_unencrypted: !snapshot.may_be_encrypted,
+            copy: None,
         }
     }
 }
@@ -184,8 +199,8 @@ impl Module<'_> {
             // A missing state needs no key, so an error here counts only once a state is found.
             let intent = self.checked_intent(&unit, &first_keys);
             let result = match self.location.site.backend.state_path(workspace) {
-                Some(state) => self.rekey_local(workspace, &state, intent, remaining),
-                None => self.rekey_remote(workspace, intent, &mut replaced, remaining),
+                Some(state) => self.rekey_local(&unit, &state, intent, remaining),
+                None => self.rekey_remote(&unit, intent, &mut replaced, remaining),
             };
             // A declared location without any state may be mistyped, which is reported later.
             if let Ok(None) = result {
@@ -222,9 +237,9 @@ impl Module<'_> {
 
         let goal = self.goal(&self.unit(workspace)?)?;
         self.require_encryption(workspace, &goal)?;
-        self.check_key(workspace, &goal, &snapshot, RekeyMode::Preview)?;
-        self.result(workspace, &goal, &Before::of(&snapshot))
-            .map(Some)
+        let before = Before::of(&snapshot);
+        self.check_key(workspace, &goal, &before, RekeyMode::Preview)?;
+        self.result(workspace, &goal, &before).map(Some)
     }
 
     /// Fails if the backend is known not to lock. Call it before [`Module::rekey`], which
@@ -245,36 +260,49 @@ impl Module<'_> {
             .is_ok_and(|current| Arc::ptr_eq(&current.loaded, &unit.loaded))
     }
 
-    /// Rewrites a copy of the file `state`. [`LocalCopy`] locks the original until it replaces it.
+    /// Replaces the file `state`, which stays locked until then.
     fn rekey_local(
         &self,
-        workspace: &str,
+        unit: &Unit,
         state: &Path,
         intent: Result<Intent>,
         lock_timeout: Duration,
     ) -> Result<Option<Rekeyed>> {
-        let Some(copy) = LocalCopy::new(self, workspace, state, lock_timeout)? else {
+        let workspace = &unit.workspace;
+        let wait = LockWait::new(self, workspace, lock_timeout);
+        let Some(original) = LockedState::open(state, wait)? else {
             return Ok(None);
         };
         let intent = intent?;
-        let check = |snapshot: &Snapshot| self.prepare_write(workspace, &intent.goal, snapshot);
-        match self.rewrite_copy(workspace, copy, &intent, lock_timeout, check)? {
-            Some(snapshot) => self
-                .finish(workspace, &intent, &Before::of(&snapshot))
-                .map(Some),
-            None => Ok(None),
+
+        let mut before = self.rekey_directly(unit, &original, &intent)?;
+        if before.is_none() {
+            let check = |snapshot: &Snapshot| {
+                let mut before = Before::of(snapshot);
+                self.prepare_write(unit, &intent.goal, &before, RekeyMode::Real)?;
+                before.copy = self.keep_old_state(unit, &intent.goal, &before, Some(&original))?;
+                Ok(before)
+            };
+            let copy = LocalCopy::new(self, workspace, &original)?;
+            before = self.rewrite_copy(workspace, copy, &intent, lock_timeout, check)?;
         }
+
+        drop(original);
+        before
+            .map(|before| self.finish(unit, &intent, &before))
+            .transpose()
     }
 
     /// Has `tofu` rewrite the copy, if its snapshot passes `check`, and replaces the original.
-    fn rewrite_copy(
+    /// Returns the result of `check`.
+    fn rewrite_copy<T>(
         &self,
         workspace: &str,
         copy: LocalCopy<'_, '_>,
         intent: &Intent,
         lock_timeout: Duration,
-        check: impl FnOnce(&Snapshot) -> Result<()>,
-    ) -> Result<Option<Snapshot>> {
+        check: impl FnOnce(&Snapshot) -> Result<T>,
+    ) -> Result<Option<T>> {
         // `tofu` works on the copy, in a temporary module. The key is checked for the real one.
         let goal = &intent.goal;
         let module = &copy.module;
@@ -282,7 +310,7 @@ impl Module<'_> {
             return Ok(None);
         };
         module.require_encryption(workspace, goal)?;
-        check(&snapshot)?;
+        let checked = check(&snapshot)?;
 
         // The `Write` does not matter: a copy that `tofu` left unchanged passes `read_back` only if
         // it has the goal's encryption already.
@@ -295,28 +323,31 @@ impl Module<'_> {
 
         let is_plaintext = matches!(goal, Goal::Other(OtherMethod::Unencrypted));
         copy.commit(is_plaintext)?;
-        Ok(Some(snapshot))
+        Ok(Some(checked))
     }
 
     /// The last steps before a state is overwritten.
-    fn prepare_write(&self, workspace: &str, goal: &Goal, snapshot: &Snapshot) -> Result<()> {
-        self.check_key(workspace, goal, snapshot, RekeyMode::Real)?;
+    fn prepare_write(
+        &self,
+        unit: &Unit,
+        goal: &Goal,
+        before: &Before,
+        mode: RekeyMode,
+    ) -> Result<()> {
+        self.check_key(&unit.workspace, goal, before, mode)?;
         match goal {
-            Goal::Key(_) => self.list_location(self.session(workspace)?.providers()),
+            Goal::Key(_) => {
+                self.list_location(self.runner.agent().session(&unit.loaded).providers())
+            }
             Goal::Other(_) => Ok(()),
         }
     }
 
     /// The steps after a state has been verified.
-    fn finish(&self, workspace: &str, intent: &Intent, before: &Before) -> Result<Rekeyed> {
-        let unit = Unit {
-            site: self.location.site.clone(),
-            workspace: workspace.to_owned(),
-            loaded: Arc::clone(&intent.loaded),
-        };
+    fn finish(&self, unit: &Unit, intent: &Intent, before: &Before) -> Result<Rekeyed> {
         Ok(Rekeyed {
-            backup_failures: self.rekey_backups(&unit, intent),
-            ..self.result(workspace, &intent.goal, before)?
+            backup_failures: self.rekey_backups(unit, intent),
+            ..self.result(&unit.workspace, &intent.goal, before)?
         })
     }
 
@@ -324,18 +355,21 @@ impl Module<'_> {
     /// write sets `replaced`, so that a repeated rekey still reports what has changed.
     fn rekey_remote(
         &self,
-        workspace: &str,
+        unit: &Unit,
         intent: Result<Intent>,
         replaced: &mut Option<Before>,
         lock_timeout: Duration,
     ) -> Result<Option<Rekeyed>> {
+        let workspace = &unit.workspace;
         let Some(mut snapshot) = take_snapshot(self, workspace, lock_timeout)? else {
             return Ok(None);
         };
         let intent = intent?;
         let goal = &intent.goal;
         self.require_encryption(workspace, goal)?;
-        self.prepare_write(workspace, goal, &snapshot)?;
+        let first = Before::of(&snapshot);
+        self.prepare_write(unit, goal, &first, RekeyMode::Real)?;
+        let copy = self.keep_old_state(unit, goal, &first, None)?;
 
         let mut attempts = 1;
         loop {
@@ -354,9 +388,12 @@ impl Module<'_> {
                 // The backend may have lost the state through an earlier attempt's write.
                 Ok(Write::NoState) => (RekeyError::NotVerified.into(), true),
                 Ok(Write::Done) => {
-                    let before = replaced.get_or_insert_with(|| Before::of(&snapshot));
+                    let before = replaced.get_or_insert_with(|| Before {
+                        copy: copy.clone(),
+                        ..Before::of(&snapshot)
+                    });
                     match self.read_back(workspace, goal, lock_timeout) {
-                        Ok(()) => return self.finish(workspace, &intent, before).map(Some),
+                        Ok(()) => return self.finish(unit, &intent, before).map(Some),
                         Err(error) => (error, true),
                     }
                 }
@@ -421,15 +458,15 @@ impl Module<'_> {
         &self,
         workspace: &str,
         goal: &Goal,
-        snapshot: &Snapshot,
+        before: &Before,
         run: RekeyMode,
     ) -> Result<()> {
         let session = self.session(workspace)?;
         let providers = session.providers();
 
         let proof = match goal {
-            Goal::Key(new) if snapshot.has_own_key => {
-                let changes = access_changes(&snapshot.metadata, &new.metadata);
+            Goal::Key(new) if before.has_own_key => {
+                let changes = access_changes(&before.metadata, &new.metadata);
                 Some(Proof::for_write(providers, &changes))
             }
             // The state is unencrypted or needs a fallback, so it does not confirm the key.
@@ -442,9 +479,9 @@ impl Module<'_> {
         check_rekey(self, providers, workspace, proof, run)?;
 
         // A state without keyhost's metadata is being adopted, and has had no list of readers.
-        if run == RekeyMode::Real && !snapshot.metadata.is_empty() {
+        if run != RekeyMode::Preview && !before.metadata.is_empty() {
             providers.confirm_readers(
-                &Readers::of(&snapshot.metadata),
+                &Readers::of(&before.metadata),
                 &Readers::of(&goal.metadata()),
             )?;
         }
@@ -478,6 +515,7 @@ impl Module<'_> {
             migrated_to,
             was_unencrypted: before.is_unencrypted,
             backup_failures: Vec::new(),
+            old_copy: before.copy.clone(),
         })
     }
 
@@ -555,7 +593,7 @@ impl Module<'_> {
             loaded: Arc::clone(&intent.loaded),
         };
         let run = || self.observe(workspace, &writing, &arguments, lock_timeout);
-        let (write, _recorded_fields) = watches.apply(&self.directory(), workspace, watch, run);
+        let (write, _) = watches.apply(&self.directory(), workspace, watch, run);
         let write = write?;
 
         if write.refusals.changed_configuration {

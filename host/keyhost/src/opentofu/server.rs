@@ -9,6 +9,7 @@
 
 pub(super) mod checks;
 pub(super) mod decrypt;
+pub(super) mod direct_read;
 pub(super) mod key_check;
 
 mod call;

@@ -1,6 +1,6 @@
 //! Reports how a state in its backend is encrypted, and how that differs from the configuration.
 //!
-//! [`Module::status`] has `tofu` read the state, and sees which method decrypts it and which
+//! [`Module::status`] reads the state, usually through `tofu`, and sees which method decrypts it and which
 //! metadata the key providers stored. Each step then adds to one [`Status`], in this order:
 //!
 //! 1. `compare` adds a problem for each difference, such as other *readers* (who can decrypt).
@@ -34,6 +34,7 @@ use super::encryption::Access;
 use super::runner::module::Module;
 use super::runner::process::Observed;
 use super::safeguards::guard::Unguarded;
+use super::server::direct_read::DirectRead;
 use super::server::key_check::own_command::review_inputs;
 use super::server::key_check::proof::Proof;
 use super::state_resolution::neighbour;
@@ -282,10 +283,16 @@ impl Module<'_> {
 
     /// Reads a state and compares it with the configured key. `team retire` uses this step alone.
     pub(crate) fn compare(&self, workspace: &str, session: &Session) -> Result<Status> {
-        let (mut status, read) = self.examine(workspace)?;
-        if !status.exists {
-            return Ok(status);
-        }
+        let location = self.location(workspace);
+        let Some(read) = self.examine(workspace)? else {
+            // A declared location without any state may be mistyped, which is reported later.
+            self.note_empty(workspace);
+            return Ok(Status {
+                location,
+                ..Status::default()
+            });
+        };
+        let mut status = Status::before_comparison(&read, location);
 
         status.is_foreign =
             status.method.is_none() && status.readers.generation.is_none() && self.is_neighbour();
@@ -364,29 +371,51 @@ impl Module<'_> {
         Ok(())
     }
 
-    /// Has `tofu` read a state. One that is missing, unencrypted or undecryptable is no error.
-    fn examine(&self, workspace: &str) -> Result<(Status, Observed)> {
-        let location = self.location(workspace);
+    /// Reads a state. One that is missing, unencrypted or undecryptable is no error.
+    fn examine(&self, workspace: &str) -> Result<Option<Reading>> {
+        match self.read_directly(workspace) {
+            Some(DirectRead::NoState) => return Ok(None),
+            Some(DirectRead::State(state)) => {
+                return Ok(Some(Reading {
+                    stored: state.stored,
+                    method: Some((state.method, state.is_primary)),
+                    failure: None,
+                }));
+            }
+            None => {}
+        }
+
         // `tofu init` may have read the state already.
         if let Some(read) = self.take_first_read(workspace) {
-            return Ok((Status::before_comparison(&read, location), read));
+            return Ok(Some(read.into()));
         }
 
         let encryption = &self.encryption(Access::ReadOnly, Migration::None);
         let read = self.read(workspace, encryption)?;
         if read.has_no_state() {
-            // A declared location without any state may be mistyped, which is reported later.
-            self.note_empty(workspace);
-            let status = Status {
-                location,
-                ..Status::default()
-            };
-            return Ok((status, read));
+            return Ok(None);
         }
         if !read.process.succeeded && read.failure.is_none() && !read.has_unencrypted_state() {
             return Err(read.error("tofu failed to read the state").into());
         }
-        Ok((Status::before_comparison(&read, location), read))
+        Ok(Some(read.into()))
+    }
+}
+
+/// What a read has shown of a state's encryption. See [`Observed`] for the fields.
+struct Reading {
+    stored: StoredMetadata,
+    method: Option<(String, bool)>,
+    failure: Option<String>,
+}
+
+impl From<Observed> for Reading {
+    fn from(read: Observed) -> Self {
+        Self {
+            stored: read.stored,
+            method: read.method,
+            failure: read.failure,
+        }
     }
 }
 
@@ -414,7 +443,7 @@ fn may_use_other_key(providers: &KeyProviders<'_>, block: &Address) -> Result<bo
 }
 
 impl Status {
-    fn before_comparison(read: &Observed, location: String) -> Self {
+    fn before_comparison(read: &Reading, location: String) -> Self {
         let providers = read
             .stored
             .keys()

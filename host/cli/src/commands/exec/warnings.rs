@@ -61,7 +61,6 @@ pub(super) fn warn_after(setup: &Setup, exit_code: u8) {
     warn_about_findings(setup, findings);
     // The checks since `warn_before` may have searched the repository too, and missed directories.
     setup.agent.warn_about_search();
-    setup.agent.repeat_key_warnings();
     report_failed_requests(setup, succeeded);
 }
 

@@ -47,7 +47,7 @@ pub(super) struct ExternalData {
 }
 
 /// Wraps metadata in the form that OpenTofu stores.
-pub(super) fn wrapped(metadata: &StoredMetadata) -> Value {
+pub(crate) fn wrapped(metadata: &StoredMetadata) -> Value {
     json!({ "external_data": { "format_version": FORMAT_VERSION, "metadata": metadata } })
 }
 

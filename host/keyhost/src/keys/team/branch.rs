@@ -19,7 +19,7 @@
 
 mod key_lists;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::slice;
@@ -32,6 +32,7 @@ use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::{Explain, Message, message, shell_word};
 use keyhost_secrets::shown_text;
+use parking_lot::Mutex;
 use tempfile::NamedTempFile;
 
 use super::contents::Contents;
@@ -65,21 +66,52 @@ pub(crate) fn outdated(
     compare(&key_files, &lists, &nearer_paths(providers, module)).err()
 }
 
-/// The part of [`outdated`] that depends on the module. keyhost's own encryption applies the rest,
-/// through [`check_key_file`].
-pub(crate) fn nearer_file(providers: &KeyProviders<'_>, module: &Path) -> Option<Message> {
-    compare(&[], &[], &nearer_paths(providers, module)).err()
+/// What a command has found out about the default branches, so that Git runs once for many states.
+#[derive(Default)]
+pub(crate) struct Comparisons {
+    key_files: Mutex<BTreeMap<Address, Compared>>,
+    /// For each worktree, the configurations and key files of its default branches.
+    published: Mutex<BTreeMap<PathBuf, Compared<Vec<(DefaultBranch, Vec<Entry>)>>>>,
 }
 
-/// Fails if the key file or list behind the provider at `address` is outdated. The result is cached, so that
-/// Git runs once for many files.
-pub(crate) fn check_key_file(providers: &KeyProviders<'_>, address: &Address) -> Result<()> {
-    let mut results = providers.teams.compared.lock();
+/// The part of [`outdated`] that depends on the module, for keyhost's own commands.
+pub(crate) fn nearer_file(providers: &KeyProviders<'_>, module: &Path) -> Option<Message> {
+    let nearer = nearer_paths(providers, module);
+    let top = worktree(nearer.first()?)?;
+    let with_files = |branch: DefaultBranch| {
+        let entries = branch.entries_named(&[lookup::FILE_NAME, FILE_NAME]);
+        Ok((branch, entries.map_err(cannot_compare)?))
+    };
+
+    let mut published = providers.teams.comparisons.published.lock();
+    let branches = published.entry(top.to_owned()).or_insert_with(|| {
+        default_branches(&[top])?
+            .into_iter()
+            .map(with_files)
+            .collect()
+    });
+    let branches = match branches {
+        Ok(branches) => branches,
+        Err(refusal) => return Some(refusal.clone()),
+    };
+
+    branches.iter().find_map(|(branch, entries)| {
+        let mut found = entries.iter().filter(|entry| nearer.contains(&entry.path));
+        found.find_map(|entry| check_nearer_file(branch, entry).err())
+    })
+}
+
+/// The rest of [`outdated`], for keyhost's own commands: the key file or list behind `address`.
+pub(crate) fn outdated_key_file(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+) -> Option<Message> {
+    let mut results = providers.teams.comparisons.key_files.lock();
     let result = results.entry(address.clone()).or_insert_with(|| {
         let lists = KeyList::all(providers, slice::from_ref(address));
         compare(OwnKeyFile::of(providers, address).as_slice(), &lists, &[])
     });
-    result.clone().map_err(failure)
+    result.clone().err()
 }
 
 /// Fails if a state with the `stored` metadata has a reader whom the key file behind `address`

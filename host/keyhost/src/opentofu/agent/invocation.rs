@@ -59,7 +59,7 @@ pub struct Invocation {
     /// predicts the state's next metadata.
     pub(super) changes_state: bool,
     /// Whether the subcommand is `plan`, or Terragrunt's `run plan`.
-    pub(super) is_plan: bool,
+    is_plan: bool,
     pub(super) is_terragrunt: bool,
     pub(crate) command: CommandLine,
 }

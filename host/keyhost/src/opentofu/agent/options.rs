@@ -26,9 +26,6 @@ pub struct Options {
     pub(super) uses_enclosing_agent: bool,
     pub(crate) releases_terminal: bool,
     pub(crate) defers_errors: bool,
-    /// Whether warnings about the key wait for the end of the command. A plan asks for no approval,
-    /// so nobody could act on them earlier.
-    pub(super) defers_key_warnings: bool,
     factory: Arc<Factory>,
 }
 
@@ -46,7 +43,6 @@ impl Options {
             uses_enclosing_agent: false,
             releases_terminal: false,
             defers_errors: false,
-            defers_key_warnings: false,
             factory: Arc::new(|config| KeyProviders::new(config, Cache::none(), Arc::new(NoLog))),
         }
     }
@@ -116,7 +112,6 @@ impl Options {
     #[must_use]
     pub fn reports_after(mut self, invocation: &Invocation) -> Self {
         self.defers_errors = invocation.is_tofu() || invocation.is_terragrunt;
-        self.defers_key_warnings = self.defers_errors && invocation.is_plan;
         self
     }
 

@@ -24,8 +24,6 @@ use keyhost_config::inputs::{Inputs, OWN_PREFIX, Rank, TF_ENCRYPTION};
 use keyhost_config::module_values::{declares, used_variables};
 use keyhost_config::origin::Origin;
 use keyhost_config::outline::lacks_value;
-use keyhost_config::reference::Address;
-use keyhost_policy::descriptor::AttributeType;
 use keyhost_policy::kind::PluginKind;
 use keyhost_policy::log::NoLog;
 use keyhost_sandbox::component::cache::Cache;
@@ -73,21 +71,12 @@ pub(super) fn passphrase_variables(
         // Asking for the attribute's type loads its component, so that comes last.
         if passphrase.len() >= MINIMUM_PASSPHRASE_LENGTH
             && holders.peek().is_some()
-            && is_passphrase(providers, block, attribute)
+            && providers.is_passphrase(block, attribute)
         {
             names.extend(holders);
         }
     }
     names
-}
-
-/// The secret of a block that sends requests may be a credential that `tofu` needs too.
-fn is_passphrase(providers: &KeyProviders<'_>, block: &Address, attribute: &str) -> bool {
-    providers.blocks.is_offline(block)
-        && providers.blocks.descriptor(block).is_ok_and(|descriptor| {
-            let declared = descriptor.attribute(attribute);
-            declared.is_some_and(|declared| declared.kind == AttributeType::Passphrase)
-        })
 }
 
 pub(super) fn remove(

@@ -23,6 +23,8 @@ const CHANGED_CONFIGURATION: &str = "the configuration has changed since keyhost
 pub(crate) enum Watch {
     /// It records here the fields of the state that it decrypts.
     Record(Option<Fields>),
+    /// It keeps here the ciphertext that it gets.
+    Keep(Option<Vec<u8>>),
     /// It withholds a state with other fields than these, and a key from another configuration.
     Allow { fields: Fields, loaded: Arc<Loaded> },
 }
@@ -36,20 +38,24 @@ pub(crate) struct Watches {
 
 impl Watches {
     /// Applies `watch` to the state of one directory and workspace while `run` runs. Also returns
-    /// the fields that were recorded.
+    /// the watch, with what it has recorded.
     pub(crate) fn apply<T>(
         &self,
         directory: &Path,
         workspace: &str,
         watch: Watch,
         run: impl FnOnce() -> T,
-    ) -> (T, Option<Fields>) {
+    ) -> (T, Option<Watch>) {
         let key = (directory.to_owned(), workspace.to_owned());
         self.active.lock().insert(key.clone(), watch);
         let result = run();
-        match self.active.lock().remove(&key) {
-            Some(Watch::Record(fields)) => (result, fields),
-            _ => (result, None),
+        (result, self.active.lock().remove(&key))
+    }
+
+    pub(crate) fn keep_ciphertext(&self, caller: &Caller, ciphertext: &[u8]) {
+        let key = (caller.directory().to_owned(), caller.workspace().to_owned());
+        if let Some(Watch::Keep(kept)) = self.active.lock().get_mut(&key) {
+            *kept = Some(ciphertext.to_vec());
         }
     }
 
@@ -75,7 +81,7 @@ impl Watches {
                 false
             }
             Some(Watch::Allow { fields: kept, .. }) => !fields.are_among(kept),
-            None => false,
+            Some(Watch::Keep(_)) | None => false,
         };
         if is_withheld {
             journal.record(caller, |activity| activity.refusals.new_fields = true);

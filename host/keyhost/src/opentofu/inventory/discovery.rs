@@ -366,7 +366,7 @@ impl Search<'_> {
             .collect();
 
         for config in &self.configs {
-            for module in States::read(config).unwrap_or_default().modules {
+            for module in States::read(config).unwrap_or_default().modules() {
                 let base = directory_of(config);
                 let source = base.join(as_stored(&base, &composed(&module.directory)));
                 let Ok(below) = source.strip_prefix(&self.top) else {
@@ -382,7 +382,7 @@ impl Search<'_> {
                     module.unmatched().into()
                 } else {
                     Error::from(UnitError::MissingModule {
-                        place: module.place,
+                        place: module.place.clone(),
                     })
                 };
                 // A directory that the search has found keeps its result, and gets no error.

@@ -13,6 +13,7 @@ use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::secret::Secret;
 
 use super::local_copy::LocalCopy;
+use super::locked_state::LockedState;
 use super::{Goal, Intent};
 use crate::error::{Result, failure, plain_failure};
 use crate::keys::envelope::{Contents, Kind};
@@ -21,6 +22,7 @@ use crate::keys::key_provider::output::Output;
 use crate::keys::migration::OtherMethod;
 use crate::keys::state::StateEncryption;
 use crate::opentofu::encryption::decryption_keys;
+use crate::opentofu::runner::lock_wait::LockWait;
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::server::decrypt::decrypt_file;
 use crate::opentofu::state_resolution::backend::MAXIMUM_STATE_SIZE;
@@ -65,7 +67,7 @@ impl Module<'_> {
             Ok(Contents::Encrypted(envelope)) => {
                 let keys = decryption_keys(&self.read_only());
                 match decrypt_file(self.runner.agent(), unit, keys, envelope) {
-                    Some(plaintext) => plaintext,
+                    Some(backup) => backup.plaintext,
                     None => {
                         drop(file);
                         return self.rekey_with_tofu(unit, intent, path);
@@ -102,7 +104,9 @@ impl Module<'_> {
             return Err(failure("no key of the state decrypts it"));
         }
 
-        if let Some(copy) = LocalCopy::new(self, &unit.workspace, path, Duration::ZERO)? {
+        let wait = LockWait::new(self, &unit.workspace, Duration::ZERO);
+        if let Some(backup) = LockedState::open(path, wait)? {
+            let copy = LocalCopy::new(self, &unit.workspace, &backup)?;
             self.rewrite_copy(&unit.workspace, copy, intent, Duration::ZERO, |_| Ok(()))?;
         }
         Ok(())

@@ -5,46 +5,32 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
-use keyhost_secrets::message::{Explain, message};
-
+use super::locked_state::LockedState;
 use crate::error::{Result, TofuError};
-use crate::keys::file::{Access, LockedFile};
+use crate::keys::file::Access;
 use crate::opentofu::encryption::Encryption;
-use crate::opentofu::runner::lock_wait::LockWait;
 use crate::opentofu::runner::module::Module;
-use crate::paths::shown;
 
-const LOCK_RETRY_DELAY: Duration = Duration::from_millis(100);
-
-/// A locked local state and its copy. Dropping it deletes the copy and releases the lock.
-pub(crate) struct LocalCopy<'m, 'a> {
+/// Dropping it deletes the copy.
+pub(super) struct LocalCopy<'m, 'a> {
     /// The scratch module whose state is the copy.
     pub(crate) module: Module<'a>,
     path: PathBuf,
     source: &'m Module<'a>,
     workspace: &'m str,
-    original: LockedFile,
-    /// The original's path, for messages.
-    name: String,
+    original: &'m LockedState,
 }
 
 impl<'m, 'a> LocalCopy<'m, 'a> {
-    /// Locks and copies `state`, the file of a workspace of `source`. Returns `None` if the file is
-    /// missing or empty, which `tofu` treats as no state.
-    pub(crate) fn new(
+    /// Copies the state of a workspace of `source`.
+    pub(super) fn new(
         source: &'m Module<'a>,
         workspace: &'m str,
-        state: &Path,
-        lock_timeout: Duration,
-    ) -> Result<Option<Self>> {
-        let wait = LockWait::new(source, workspace, lock_timeout);
-        let Some(original) = lock(state, wait)?.filter(|file| !file.is_empty()) else {
-            return Ok(None);
-        };
-
+        original: &'m LockedState,
+    ) -> Result<Self> {
         let module = source.with_temporary_backend()?;
         let path = module
             .location
@@ -56,14 +42,13 @@ impl<'m, 'a> LocalCopy<'m, 'a> {
             .and_then(|()| original.copy_to(&mut File::create_new(&path)?))
             .map_err(TofuError::temporary)?;
 
-        Ok(Some(Self {
+        Ok(Self {
             module,
             path,
             source,
             workspace,
             original,
-            name: shown(state),
-        }))
+        })
     }
 
     /// Fails unless the real module can read the copy. A method of the module may depend on the
@@ -89,9 +74,6 @@ impl<'m, 'a> LocalCopy<'m, 'a> {
 
     /// Replaces the state with the copy.
     pub(crate) fn commit(self, is_plaintext: bool) -> Result<()> {
-        let original = &self.original;
-        let name = &self.name;
-
         let content =
             |writer: &mut dyn Write| io::copy(&mut File::open(&self.path)?, writer).map(drop);
         let access = if is_plaintext {
@@ -99,45 +81,7 @@ impl<'m, 'a> LocalCopy<'m, 'a> {
         } else {
             Access::Kept(0o600)
         };
-        let warnings = original
-            .refuse_hard_links()
-            .and_then(|()| original.replace(&content, access))
-            .map_err(|error| failed("failed to replace the state", name, &error))?;
-
-        let agent = self.source.runner.agent();
-        for warning in warnings {
-            agent.warn(&message!("{name} ", then = warning));
-        }
-        Ok(())
+        self.original
+            .replace(self.source.runner.agent(), &content, access)
     }
-}
-
-/// Waits for the lock on a state. Returns `None` if the file does not exist.
-fn lock(state: &Path, mut wait: LockWait<'_>) -> Result<Option<LockedFile>> {
-    const SUMMARY: &str = "failed to lock the state";
-
-    loop {
-        match LockedFile::try_open_exclusive(state) {
-            Ok(Some(file)) => return Ok(Some(file)),
-            Ok(None) if wait.pause(LOCK_RETRY_DELAY) => {}
-            Ok(None) => {
-                return Err(TofuError::Locked {
-                    summary: SUMMARY,
-                    diagnostic: format!("another process has locked {}", shown(state)),
-                }
-                .into());
-            }
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(failed(SUMMARY, &shown(state), &error).into()),
-        }
-    }
-}
-
-fn failed(summary: &'static str, name: &str, error: &io::Error) -> TofuError {
-    let cause = message!(
-        "{name}: ",
-        then = error.explain().without_help(),
-        help = "keyhost did not change the state; run the command again"
-    );
-    TofuError::failed(summary, cause)
 }

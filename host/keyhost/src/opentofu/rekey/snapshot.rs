@@ -59,7 +59,7 @@ pub(super) fn take_snapshot(
     let reading = module.read_only();
     // The agent fills this in with the fields of the state that it decrypts, before `tofu` sees it.
     let watch = Watch::Record(None);
-    let (snapshot, decrypted) = agent
+    let (snapshot, watch) = agent
         .watches
         .apply(&module.directory(), workspace, watch, || {
             pull(module, workspace, &reading, lock_timeout, |read| {
@@ -70,7 +70,10 @@ pub(super) fn take_snapshot(
         return Ok(None);
     };
 
-    let stored = decrypted.or_else(|| unencrypted_fields(module, workspace));
+    let stored = match watch {
+        Some(Watch::Record(Some(decrypted))) => Some(decrypted),
+        _ => unencrypted_fields(module, workspace),
+    };
 
     // A version manager may have selected another `tofu` for keyhost than for the user. Finding out
     // takes two processes, so it is skipped if this version is known to have written the state.

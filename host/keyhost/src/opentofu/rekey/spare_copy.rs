@@ -80,7 +80,7 @@ impl SpareCopy {
         Ok(Self(private_directory().map_err(TofuError::temporary)?))
     }
 
-    fn path(&self) -> PathBuf {
+    pub(super) fn path(&self) -> PathBuf {
         self.0.path().join(STATE_FILE)
     }
 

@@ -1,7 +1,7 @@
 //! Opens one backend location, and prepares the `tofu` commands that access its states.
 //!
-//! keyhost implements no backend, so commands such as `status` and `rekey` reach a state through
-//! `tofu`. A *location* is one set of backend settings, with one state per workspace. `tofu` runs
+//! keyhost can read a local file directly, but implements no other backend, so commands such as
+//! `status` and `rekey` reach a state through `tofu`. A *location* is one set of backend settings, with one state per workspace. `tofu` runs
 //! in one of three places:
 //!
 //! - In a [*scratch module*](Scratch), which is temporary and has only the backend settings. This
@@ -74,6 +74,8 @@ pub struct Module<'a> {
     empty: Mutex<Option<BTreeSet<String>>>,
     /// The default workspace's state, if `tofu init` has [read](first_read) it.
     first_read: Mutex<Option<Observed>>,
+    /// Whether `tofu init` has been put off, because the states may never need `tofu`.
+    needs_init: Mutex<bool>,
 }
 
 /// Which other states a command covers, seen from one of them. The key check of a `rekey` doubts a
@@ -150,6 +152,11 @@ impl<'a> Module<'a> {
             }
         }
 
+        if module.is_direct() {
+            *module.needs_init.get_mut() = true;
+            return Ok(module);
+        }
+
         match module.initialize(keys) {
             // The real module is initialized for one location at a time. An earlier run may have
             // migrated this one, which a scratch module can then read with keyhost's own keys. If
@@ -187,6 +194,7 @@ impl<'a> Module<'a> {
             unconfirmed: None,
             empty: Mutex::default(),
             first_read: Mutex::default(),
+            needs_init: Mutex::default(),
             rekey_progress: Mutex::default(),
             lock_timeout: Duration::from_secs(60),
             coverage: Coverage::default(),
@@ -222,6 +230,7 @@ impl<'a> Module<'a> {
             unconfirmed: None,
             empty: Mutex::default(),
             first_read: Mutex::default(),
+            needs_init: Mutex::default(),
             rekey_progress: Mutex::default(),
         };
         module.register();
@@ -254,6 +263,16 @@ impl<'a> Module<'a> {
     /// keyhost.
     pub(crate) fn is_neighbour(&self) -> bool {
         neighbour::is_neighbouring_site(&self.runner.agent().resolver.lookup, &self.location.site)
+    }
+
+    /// Whether keyhost knows the file that `tofu` would use. A wrapper of `tofu` may select another.
+    pub(crate) fn is_direct(&self) -> bool {
+        let agent = self.runner.agent();
+        self.location.site.backend.is_local()
+            && !self.runs_in_place()
+            && agent
+                .programs
+                .is_opentofu(&self.launch.program, &self.launch.environment)
     }
 
     /// Whether `tofu` runs in the real module.

@@ -313,6 +313,7 @@ fn decrypt_payload(
     payload: &mut Payload,
 ) -> Result<Response> {
     let ResolvedCall { call, caller, .. } = resolved;
+    agent.watches.keep_ciphertext(caller, payload);
     let plaintext = decrypt(agent, resolved, payload)?;
     // `rekey` has the agent withhold a state that has gained fields since it was checked.
     agent

@@ -18,6 +18,7 @@ mod undecryptable;
 
 use std::mem;
 use std::path::Path;
+use std::slice;
 use std::sync::Arc;
 
 use keyhost_config::method::Method;
@@ -30,7 +31,7 @@ use super::call::ResolvedCall;
 use super::provide::record_metadata;
 use crate::error::{Error, Result};
 use crate::keys::decision::Decision;
-use crate::keys::envelope::{Envelope, Kind};
+use crate::keys::envelope::{Envelope, Identity, Kind, ParseExtent};
 use crate::keys::external_key_provider::metadata::unwrap;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::output::DecryptionKey;
@@ -62,6 +63,20 @@ pub(crate) fn decrypt_local(
     decrypt(agent, &resolved, data)
 }
 
+/// A state that [`decrypt_file`] has opened.
+pub(crate) struct Decrypted {
+    pub(crate) plaintext: Secret,
+    pub(crate) identity: Option<Identity>,
+    /// The metadata of each key provider.
+    pub(crate) stored: StoredMetadata,
+    /// As `method.TYPE.NAME`.
+    pub(crate) method: String,
+    /// Whether that is the method that encrypts the unit's state.
+    pub(crate) is_primary: bool,
+    /// Whether the copies of the metadata differ, so that other clients may fail.
+    pub(crate) is_altered: bool,
+}
+
 /// Decrypts a state file with the keys that the agent would try for the unit's state. Returns `None`
 /// unless one of them works, and the plaintext has the envelope's serial and lineage.
 pub(crate) fn decrypt_file(
@@ -69,29 +84,48 @@ pub(crate) fn decrypt_file(
     unit: &Unit,
     keys: DecryptionKeys,
     mut envelope: Envelope,
-) -> Option<Secret> {
+) -> Option<Decrypted> {
     let call = own_call(agent, keys);
-    let (metadata, _) = unwrap(mem::take(&mut envelope.metadata));
-    let candidates = [metadata];
+    let session = agent.session(&unit.loaded);
+    let (mut stored, wrapping) = unwrap(mem::take(&mut envelope.metadata));
+    wrapping.restore(
+        &mut stored,
+        &session.providers().blocks.external_metadata_keys(),
+    );
 
     let mut open = |session: &Session, methods: &[&NamedMethod]| {
         let data = &mut envelope.encrypted_data;
-        let (_, plaintext) = try_methods(agent, session, methods, &call, &candidates, data).ok()?;
-        Some(plaintext)
+        let candidates = slice::from_ref(&stored);
+        let (position, plaintext) =
+            try_methods(agent, session, methods, &call, candidates, data).ok()?;
+        log_success(unit, session, methods[position], &call.target);
+        Some((methods[position].address.clone(), position == 0, plaintext))
     };
 
-    let session = agent.session(&unit.loaded);
     let decision = session.providers().decide(&call.target).ok()?;
-    let plaintext = open(&session, &Vec::from_iter(decision.own())).or_else(|| {
+    let own = open(&session, &Vec::from_iter(decision.own()));
+    let (method, is_primary, plaintext) = own.or_else(|| {
         let others = relatives::admitted(agent, &agent.resolver.lookup, unit, &call.keys).ok()?;
         others.iter().find_map(|loaded| {
             let other = agent.session(loaded);
-            open(&other, &Vec::from_iter(&lent_methods(&other, &call.target)))
+            let methods = lent_methods(&other, &call.target);
+            let (method, _, plaintext) = open(&other, &Vec::from_iter(&methods))?;
+            Some((method, false, plaintext))
         })
     })?;
 
-    envelope.verify(plaintext.expose(), Kind::State).ok()?;
-    Some(plaintext)
+    // AES-GCM has authenticated the rest.
+    let identity = envelope
+        .verified_identity(plaintext.expose(), Kind::State, ParseExtent::UpToIdentity)
+        .ok()?;
+    Some(Decrypted {
+        plaintext,
+        identity,
+        stored,
+        method,
+        is_primary,
+        is_altered: wrapping.is_altered,
+    })
 }
 
 /// The call that `tofu` would make to have a state decrypted.
@@ -184,14 +218,7 @@ fn report_success(
         call, caller, unit, ..
     } = resolved;
 
-    let target = &call.target;
-    let method = &named.address;
-    let text = format!(
-        "{method} of {} decrypted the {target}",
-        shown(source.path())
-    );
-    let log = &source.providers().blocks.components.log;
-    log.decision(&shown(unit.site.source()), &text);
+    log_success(unit, source, named, &call.target);
 
     let event = EventKind::Decrypted {
         method: named.address.clone(),
@@ -199,6 +226,15 @@ fn report_success(
         is_current,
     };
     agent.journal.emit(caller, &call.target, event);
+}
+
+fn log_success(unit: &Unit, source: &Session, named: &NamedMethod, target: &TargetName) {
+    let log = &source.providers().blocks.components.log;
+    if log.shows_decisions() {
+        let config = shown(source.path());
+        let text = format!("{} of {config} decrypted the {target}", named.address);
+        log.decision(&shown(unit.site.source()), &text);
+    }
 }
 
 /// Returns the first key that another configuration recovers from the `stored` metadata.

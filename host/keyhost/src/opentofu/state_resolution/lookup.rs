@@ -10,7 +10,7 @@
 //! The *starting configuration* is the one for the directory where the user ran keyhost, or the one
 //! that `--config` or `KEYHOST_CONFIG` names. Outside Git, the search ends at its directory.
 
-use std::mem;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -20,8 +20,10 @@ use keyhost_config::inputs::Inputs;
 use keyhost_config::lookup::{self, FILE_NAME};
 use keyhost_config::source::ConfigError;
 use keyhost_config::states::{Declaration, States};
+use keyhost_secrets::file;
 use keyhost_secrets::message::{Message, message};
 use parking_lot::Mutex;
+use zeroize::Zeroizing;
 
 use super::caller::Caller;
 use super::command_line::CommandLine;
@@ -59,6 +61,16 @@ pub(crate) struct Lookup {
     tree: Arc<Mutex<Option<Arc<Tree>>>>,
     /// The configurations that a sparse checkout omits.
     pub(super) omitted: Omitted,
+    states: Arc<Mutex<BTreeMap<PathBuf, ParsedStates>>>,
+}
+
+/// In bytes. [`States::read`] refuses a larger file.
+const MAXIMUM_CONFIG_SIZE: usize = 16 << 20;
+
+/// A configuration's `states` blocks, and the contents that they were parsed from.
+struct ParsedStates {
+    text: Zeroizing<Vec<u8>>,
+    states: Arc<States>,
 }
 
 impl Lookup {
@@ -73,6 +85,7 @@ impl Lookup {
             searches_for_configs,
             tree: Arc::default(),
             omitted: Omitted::default(),
+            states: Arc::default(),
         }
     }
 
@@ -356,14 +369,14 @@ impl Lookup {
                 continue;
             };
 
-            let mut states = States::read(&config)?;
+            let states = self.states(&config)?;
             declared.is_excluded |= states.excludes(path);
             declared.locations.extend(states.locations(path, source)?);
 
-            // `Declared` needs `states` only for its exclusions, so the modules can be moved out.
-            let sets_variables = mem::take(&mut states.modules)
-                .into_iter()
-                .find(|block| block.applies_to(path) && !block.var_files.is_empty());
+            let sets_variables = states
+                .blocks_of(path)
+                .find(|block| !block.var_files.is_empty())
+                .cloned();
             block_with_variables = block_with_variables.or(sets_variables);
 
             declared.nearest.get_or_insert((config, path.to_owned()));
@@ -396,6 +409,29 @@ impl Lookup {
             ))));
         }
         Ok(declared)
+    }
+
+    /// A file may have a block for each of thousands of modules, so it is parsed only if it changes.
+    fn states(&self, config: &Path) -> Result<Arc<States>> {
+        // A directory and a missing file are quick to handle.
+        let text = config
+            .is_file()
+            .then(|| file::read(config, MAXIMUM_CONFIG_SIZE));
+        let Some(Ok(text)) = text else {
+            return Ok(Arc::new(States::read(config)?));
+        };
+
+        let mut parsed = self.states.lock();
+        if let Some(known) = parsed.get(config).filter(|known| known.text == text) {
+            return Ok(Arc::clone(&known.states));
+        }
+        let states = Arc::new(States::read(config)?);
+        let known = ParsedStates {
+            text,
+            states: Arc::clone(&states),
+        };
+        parsed.insert(config.to_owned(), known);
+        Ok(states)
     }
 
     /// Refuses a module if a parent's configuration may declare `var_files` for it, but is not
@@ -438,13 +474,13 @@ impl Lookup {
 
 /// Whether `config` has a valid `states` block with `var_files` for the module in `source`.
 fn declares_variables(config: &Path, source: &Path) -> bool {
-    let modules = States::read(config).unwrap_or_default().modules;
+    let states = States::read(config).unwrap_or_default();
     let Ok(path) = source.strip_prefix(config.with_file_name("")) else {
         return false;
     };
-    modules
-        .iter()
-        .any(|block| !block.var_files.is_empty() && block.applies_to(path))
+    states
+        .blocks_of(path)
+        .any(|block| !block.var_files.is_empty())
 }
 
 /// The result of [`Lookup::declared`].
@@ -455,7 +491,7 @@ pub(crate) struct Declared {
     /// The nearest configuration, and the source directory relative to it.
     pub(crate) nearest: Option<(PathBuf, PathBuf)>,
     /// The `states` blocks in and above the directory, with their absolute directories.
-    blocks: Vec<(PathBuf, States)>,
+    blocks: Vec<(PathBuf, Arc<States>)>,
 }
 
 impl Declared {

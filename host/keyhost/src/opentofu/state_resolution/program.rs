@@ -1,8 +1,16 @@
 //! Finds the real `tofu` program, which may be renamed or hidden behind keyhost's shim.
 
+use std::collections::BTreeMap;
 use std::env;
 use std::ffi::{OsStr, OsString};
+use std::fs::File;
 use std::path::{self, Path, PathBuf};
+
+use memchr::memmem;
+use object::elf::FileHeader64;
+use object::read::elf::{FileHeader, SectionHeader};
+use object::{Endianness, ReadCache};
+use parking_lot::Mutex;
 
 use super::environment::Environment;
 
@@ -43,6 +51,33 @@ pub(crate) fn is_tofu(program: &OsStr, environment: &Environment) -> bool {
     let is_same =
         |named: &OsStr| named == program || path::absolute(named).is_ok_and(|path| path == program);
     is_named_tofu(program.as_ref()) || environment.get(VARIABLE).is_some_and(is_same)
+}
+
+/// Remembers which programs are OpenTofu itself, and no wrapper or version manager.
+#[derive(Default)]
+pub(crate) struct Programs(Mutex<BTreeMap<(OsString, Option<OsString>), bool>>);
+
+impl Programs {
+    pub(crate) fn is_opentofu(&self, program: &OsStr, environment: &Environment) -> bool {
+        let search_path = environment.get("PATH");
+        let key = (program.to_owned(), search_path.map(OsStr::to_owned));
+        *self.0.lock().entry(key).or_insert_with(|| {
+            which::which_in(program, search_path, ".")
+                .is_ok_and(|path| is_built_from_opentofu(&path) == Some(true))
+        })
+    }
+}
+
+/// Go records a program's main package. Only 64-bit ELF files are recognized.
+fn is_built_from_opentofu(program: &Path) -> Option<bool> {
+    let file = &ReadCache::new(File::open(program).ok()?);
+    let header = FileHeader64::<Endianness>::parse(file).ok()?;
+    let endian = header.endian().ok()?;
+
+    let sections = header.sections(endian, file).ok()?;
+    let (_, section) = sections.section_by_name(endian, b".go.buildinfo")?;
+    let record = section.data(endian, file).ok()?;
+    Some(memmem::find(record, b"path\tgithub.com/opentofu/opentofu/cmd/tofu\n").is_some())
 }
 
 /// Returns a name unchanged unless it resolves to a shim. In that case, returns the first program

@@ -73,7 +73,7 @@ fn declared_var_files(config: &Config, text: &str) -> Result<BTreeSet<PathBuf>> 
 
     // First the modules that a block names, which count even if this checkout lacks them.
     let mut files = BTreeSet::new();
-    for block in &states.modules {
+    for block in states.modules() {
         if !block.is_pattern() && !block.var_files.is_empty() {
             let module = top.join(&block.directory);
             let locations = states.locations(&block.directory, &module)?;
@@ -113,8 +113,7 @@ fn files_despite_exclusions(lookup: &Lookup, module: &Path) -> Result<Vec<PathBu
             continue;
         };
 
-        let mut without_exclusions = States::default();
-        without_exclusions.modules = States::read(&config)?.modules;
+        let without_exclusions = States::read(&config)?.without_exclusions();
         for location in without_exclusions.locations(directory, module)? {
             files.extend(paths(module, &location).filter(|path| path.exists()));
         }

@@ -240,6 +240,9 @@ impl SearchFailure {
 
         // Explain how to name a key, unless the user has done so and it was unmatched.
         let may_be_elsewhere = has_tried_all && (is_default || !reports_mismatch);
+        if is_default && let Some(skipped) = sops::undecodable_file() {
+            summary = summary.cause(&skipped);
+        }
         if is_default && let Some(name) = empty_variable() {
             summary = summary.cause(&format!("{name} is set, but empty")).help(
                 "check the name of the secret that sets it; a job for a fork gets no secrets",
@@ -281,6 +284,6 @@ fn help_for_ignored_key() -> Option<String> {
             "`keyhost exec` hides {KEYS_VARIABLE} from its command; set {FILE_VARIABLE} or {COMMAND_VARIABLE} instead"
         ))
     } else {
-        sops::undecodable_file()
+        None
     }
 }

@@ -11,8 +11,11 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use keyhost_config::inputs::OWN_PREFIX;
+use keyhost_config::lookup::relative;
+use keyhost_config::paths::canonical;
 use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
+use keyhost_config::target::TargetName;
 use keyhost_policy::descriptor::AttributeType;
 use keyhost_secrets::message::{Message, message, shell_word};
 use keyhost_secrets::secret::Secret;
@@ -25,6 +28,7 @@ use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::chain::{Chain, Evaluation, Node};
 use crate::keys::key_provider::class::Class;
 use crate::keys::key_provider::graph::block::SecretUse;
+use crate::keys::key_provider::selection::writer;
 
 /// The group's and others' write permission bits.
 const WRITABLE_BY_OTHERS: u32 = 0o022;
@@ -36,6 +40,55 @@ impl KeyProviders<'_> {
             Some(message) => Err(ConfigError::from(message).into()),
             None => Ok(()),
         }
+    }
+
+    /// Whether a provider's key is derived from a variable whose value was not read from a `file`
+    /// or `command`. Nothing would then show a typo.
+    pub(crate) fn has_unconfirmed_passphrase(&self, address: &Address) -> bool {
+        let config = self.config;
+        let blocks = config.providers_behind(address);
+        let is_from_source = |block: &Address, name: &str| {
+            let secrets = config.key_secrets_of(|other| other == block);
+            secrets.unwrap_or_default().iter().any(|secret| {
+                !secret.is_given && config.attribute_uses(block, name, &secret.variable)
+            })
+        };
+
+        config.known_strings().into_iter().any(|(block, name, _)| {
+            blocks.contains(block)
+                && self.is_passphrase(block, name)
+                && !is_from_source(block, name)
+        })
+    }
+
+    /// The secret of a block that sends requests may be a credential that `tofu` needs too.
+    pub(crate) fn is_passphrase(&self, block: &Address, attribute: &str) -> bool {
+        self.blocks.is_offline(block)
+            && self.blocks.descriptor(block).is_ok_and(|descriptor| {
+                let declared = descriptor.attribute(attribute);
+                declared.is_some_and(|declared| declared.kind == AttributeType::Passphrase)
+            })
+    }
+
+    /// Names a file that Git tracks, and that has the passphrase which encrypts states. This reads
+    /// the secrets, and every tracked file.
+    #[doc(hidden)]
+    pub fn tracked_passphrase(&self) -> Option<Message> {
+        let chain = self.chain(&writer(self, &TargetName::State)?).ok()?;
+        let directory = canonical(self.config.directory());
+        let top = git::worktree(&directory)?;
+
+        passphrases(&chain)
+            .filter(|(node, name, _)| self.is_passphrase(&node.address, name))
+            .find_map(|(node, name, value)| {
+                let file = git::tracked_file_with(top, value.trim())?;
+                Some(message!(
+                    "`{name}` of {} is written in {}, which Git tracks",
+                    node.address,
+                    shown_text::path(&relative(&file)),
+                    help = "change the passphrase, and keep the new one out of Git; see docs/reference/changing-keys.md"
+                ))
+            })
     }
 
     /// Describes the first odd passphrase in a provider's chain. This reads the chain's secrets.

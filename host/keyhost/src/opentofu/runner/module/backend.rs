@@ -74,6 +74,16 @@ impl Module<'_> {
         }
     }
 
+    /// Call this before `tofu` accesses a state.
+    pub(super) fn catch_up_on_init(&self) -> Result<()> {
+        let mut needs_init = self.needs_init.lock();
+        if *needs_init {
+            self.initialize(InitKeys::None)?;
+            *needs_init = false;
+        }
+        Ok(())
+    }
+
     pub(super) fn initialize(&self, keys: InitKeys) -> Result<()> {
         let Some(scratch) = &self.scratch else {
             return self.initialize_in_place();

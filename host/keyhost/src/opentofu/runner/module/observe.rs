@@ -94,6 +94,7 @@ impl Module<'_> {
         arguments: &[&str],
         lock_timeout: Duration,
     ) -> Result<Observed> {
+        self.catch_up_on_init()?;
         let process = self.run_with_retries(workspace, encryption, arguments, lock_timeout)?;
         if process.printed(UNLOCK_FAILED) {
             self.warn_about_lock(workspace);

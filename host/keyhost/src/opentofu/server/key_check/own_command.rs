@@ -38,7 +38,10 @@ type Rotation<'a> = (&'a StoredMetadata, &'a StoredMetadata);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RekeyMode {
+    /// `tofu` writes the state.
     Real,
+    /// keyhost writes it.
+    Direct,
     Preview,
 }
 
@@ -59,14 +62,17 @@ pub(crate) fn check_rekey(
     let tofu = Tofu::usual(&site.working, &apply);
     let addresses = Vec::from_iter(writer(providers, &TargetName::State));
 
-    refuse_outdated(branch::outdated(providers, &addresses, site.source()))?;
+    for address in &addresses {
+        refuse_outdated(branch::outdated_key_file(providers, address))?;
+    }
+    refuse_outdated(branch::nearer_file(providers, site.source()))?;
     let Some(proof) = proof else {
         return Ok(());
     };
 
     let mut doubts = Doubts::new(providers, site.source());
-    // In a real run, the inputs are compared when `tofu` requests its key.
-    if run == RekeyMode::Preview {
+    // Otherwise, the inputs are compared when `tofu` requests its key.
+    if run != RekeyMode::Real {
         doubts.add_inputs(&comparison, tofu, &addresses);
     }
     let rewrite = Rewrite {

@@ -76,7 +76,9 @@ impl Backend {
 }
 
 fn remove_credentials(value: &mut Value) {
-    if let Some(mut url) = value.as_str().and_then(|text| Url::parse(text).ok())
+    // `Url` would trim a space, which `tofu` sends.
+    let parse = |text: &str| Url::parse(&text.replace(' ', "%20")).ok();
+    if let Some(mut url) = value.as_str().and_then(parse)
         && url.set_password(None).and(url.set_username("")).is_ok()
     {
         *value = url.as_str().into();

@@ -98,7 +98,7 @@ impl Backend {
         let mut backups = Vec::new();
         for backend in [&Self::implicit(&canonical(module)), self] {
             for workspace in backend.local_workspaces() {
-                backups.extend(backend.backups_of(&workspace));
+                backups.extend(backend.named_like_backups(&workspace, |_| true));
             }
         }
 
@@ -109,6 +109,13 @@ impl Backend {
 
     /// `STATE.backup`, and the `STATE.TIME.backup` that `tofu state` writes.
     pub(crate) fn backups_of(&self, workspace: &str) -> Vec<PathBuf> {
+        self.named_like_backups(workspace, |middle| {
+            middle.chars().skip(1).all(|digit| digit.is_ascii_digit())
+        })
+    }
+
+    /// The files `STATE.backup` and `STATE.*.backup`, if `accepts` the text between the two parts.
+    fn named_like_backups(&self, workspace: &str, accepts: fn(&str) -> bool) -> Vec<PathBuf> {
         let Some(state) = self.state_path(workspace) else {
             return Vec::new();
         };
@@ -116,13 +123,9 @@ impl Backend {
         let own = state.file_name().unwrap_or_default().to_string_lossy();
         let is_backup = |name: &String| {
             name.strip_prefix(&*own)
+                .filter(|rest| rest.starts_with('.'))
                 .and_then(|rest| rest.strip_suffix(".backup"))
-                .is_some_and(|time| {
-                    time.is_empty()
-                        || time
-                            .strip_prefix('.')
-                            .is_some_and(|time| time.parse::<u64>().is_ok())
-                })
+                .is_some_and(accepts)
         };
         file_names(state.parent().unwrap_or(&state))
             .into_iter()

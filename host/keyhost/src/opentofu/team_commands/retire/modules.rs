@@ -120,7 +120,12 @@ impl Retirement<'_> {
         location: &Location,
         name: &str,
     ) -> Result<Option<Gap>> {
-        let module = inventory.open(location)?;
+        // With a key per workspace, the default one's may be unrelated, and must cause no prompt.
+        let module = if self.key.providers.config.depends_on_workspace() {
+            inventory.open(location)?
+        } else {
+            inventory.open_for_reading(location)?
+        };
         let (workspaces, incomplete_list) = module.list_workspaces()?;
         // A `*` in the declared settings should apply to at least one of the workspaces.
         let unmatched_wildcard = module.wildcard_gap(&workspaces);
