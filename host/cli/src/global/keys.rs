@@ -37,9 +37,13 @@ impl Global {
             self.allow_retired,
         )
         .with_agent(self.agent_client())
-        .with_callbacks(Arc::new(TerminalCallbacks {
+        .with_callbacks(self.callbacks())
+    }
+
+    fn callbacks(&self) -> Arc<TerminalCallbacks> {
+        Arc::new(TerminalCallbacks {
             allows_new_readers: self.allows_new_readers,
-        }))
+        })
     }
 
     /// Sends a request to the agent of `keyhost exec`, or runs `local` if no agent serves this
@@ -119,9 +123,7 @@ impl Global {
         let variables = self.var.clone();
 
         options
-            .callbacks(Arc::new(TerminalCallbacks {
-                allows_new_readers: self.allows_new_readers,
-            }))
+            .callbacks(self.callbacks())
             .providers(move |config| {
                 // The agent loads configurations itself, and suggested commands must know of each.
                 advice::add_config(config, &variables);
