@@ -12,7 +12,7 @@ use crate::fuzz;
 
 type Target = fn(&[u8]);
 
-const TARGETS: [(&str, Target); 27] = [
+const TARGETS: [(&str, Target); 28] = [
     ("age_keys", fuzz::age_keys),
     ("agent_message", fuzz::agent_message),
     ("authorization", fuzz::authorization),

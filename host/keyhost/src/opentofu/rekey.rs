@@ -49,6 +49,8 @@ use super::runner::lock_wait::LockWait;
 use super::runner::messages::NO_MATCH;
 use super::runner::module::Module;
 use super::server::checks::check_own_block;
+use super::server::decrypt::Decrypted;
+use super::server::direct_read::DirectRead;
 use super::server::key_check::own_command::{RekeyMode, check_rekey};
 use super::server::key_check::proof::Proof;
 use super::state_resolution::loader::Loaded;
@@ -124,6 +126,15 @@ struct Before {
 }
 
 impl Before {
+    fn of_direct(state: &Decrypted) -> Self {
+        Self {
+            metadata: state.stored.clone(),
+            has_own_key: state.is_primary,
+            is_unencrypted: false,
+            copy: None,
+        }
+    }
+
     fn of(snapshot: &Snapshot) -> Self {
         Self {
             metadata: snapshot.metadata.clone(),
@@ -230,14 +241,25 @@ impl Module<'_> {
     /// the new key cannot be created.
     pub fn preview_rekey(&self, workspace: &str) -> Result<Option<Rekeyed>> {
         overridden::check(self.session(workspace)?.providers())?;
-        let Some(snapshot) = take_snapshot(self, workspace, self.lock_timeout)? else {
+        let migration = &self.runner.migration;
+        let direct = match migration {
+            Migration::To(_) => None,
+            _ => self.read_directly(workspace, migration.clone()),
+        };
+        let before = match &direct {
+            Some(DirectRead::NoState) => None,
+            Some(DirectRead::State(state)) => Some(Before::of_direct(state)),
+            None => take_snapshot(self, workspace, self.lock_timeout)?.map(|it| Before::of(&it)),
+        };
+        let Some(before) = before else {
             self.note_empty(workspace);
             return Ok(None);
         };
 
         let goal = self.goal(&self.unit(workspace)?)?;
-        self.require_encryption(workspace, &goal)?;
-        let before = Before::of(&snapshot);
+        if direct.is_none() {
+            self.require_encryption(workspace, &goal)?;
+        }
         self.check_key(workspace, &goal, &before, RekeyMode::Preview)?;
         self.result(workspace, &goal, &before).map(Some)
     }

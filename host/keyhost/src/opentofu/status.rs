@@ -373,7 +373,7 @@ impl Module<'_> {
 
     /// Reads a state. One that is missing, unencrypted or undecryptable is no error.
     fn examine(&self, workspace: &str) -> Result<Option<Reading>> {
-        match self.read_directly(workspace) {
+        match self.read_directly(workspace, Migration::None) {
             Some(DirectRead::NoState) => return Ok(None),
             Some(DirectRead::State(state)) => {
                 return Ok(Some(Reading {

@@ -52,12 +52,7 @@ impl Module<'_> {
             return Ok(None);
         };
 
-        let mut before = Before {
-            metadata: state.stored,
-            has_own_key: state.is_primary,
-            is_unencrypted: false,
-            copy: None,
-        };
+        let mut before = Before::of_direct(&state);
         let addresses = Vec::from_iter(method.method.key_provider().cloned());
         log_selection(agent, unit, providers, &addresses);
         self.prepare_write(unit, &intent.goal, &before, RekeyMode::Direct)?;

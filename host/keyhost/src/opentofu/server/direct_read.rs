@@ -23,8 +23,12 @@ pub(crate) enum DirectRead {
 }
 
 impl Module<'_> {
-    /// Reads a state with its own configuration's keys. `None` if that is for `tofu` to do.
-    pub(crate) fn read_directly(&self, workspace: &str) -> Option<DirectRead> {
+    /// Returns `None` if the state is for `tofu` to read.
+    pub(crate) fn read_directly(
+        &self,
+        workspace: &str,
+        migration: Migration,
+    ) -> Option<DirectRead> {
         let path = self.location.site.backend.state_path(workspace)?;
         if !self.is_direct() || self.runner.has_dropped_migration {
             return None;
@@ -34,7 +38,7 @@ impl Module<'_> {
         match read(&path).ok()? {
             bytes if bytes.is_empty() => Some(DirectRead::NoState),
             bytes => self
-                .decrypt_directly(&unit, bytes, Migration::None)
+                .decrypt_directly(&unit, bytes, migration)
                 .map(DirectRead::State),
         }
     }

@@ -16,10 +16,13 @@ use keyhost_secrets::shown_text::sanitize;
 use super::key_files::Found;
 use crate::error::Result;
 use crate::git;
+use crate::keys::team::file::KeyFile;
+use crate::keys::team::metadata::GenerationRef;
 use crate::keys::team::{file_of_states, for_reading_blocks};
 use crate::opentofu::agent::Session;
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::state_resolution::lookup::Lookup;
+use crate::opentofu::state_resolution::resolver::file_metadata;
 use crate::opentofu::state_resolution::standalone::load::load_nested_config;
 use crate::opentofu::state_resolution::state_list::{Conflicts, Destination, Record, StateList};
 use crate::opentofu::state_resolution::tree::Tree;
@@ -89,7 +92,9 @@ impl Reached {
             .collect();
         let is_missed = |record: &Record| match record.digest {
             None => !is_revoked,
-            Some(_) => !examined.contains(&record.digest) && !self.has_file(&list, record),
+            Some(_) => {
+                !examined.contains(&record.digest) && !self.has_file(key_file, &list, record)
+            }
         };
 
         let mut missed = Vec::new();
@@ -114,12 +119,16 @@ impl Reached {
         Ok(missed)
     }
 
-    fn has_file(&self, list: &StateList, record: &Record) -> bool {
+    /// Whether the line is for a file with this key, such as one that `-state=FILE` has written.
+    fn has_file(&self, key_file: &Path, list: &StateList, record: &Record) -> bool {
         let module = list.module_of(record);
-        // `tofu` leaves an empty file when it moves a state elsewhere, or fails to write one.
+        let has_key = |file: &Path| {
+            let generation = GenerationRef::of(&file_metadata(file)?)?;
+            Some(KeyFile::read(key_file).ok()?.contents.has(&generation))
+        };
         self.files.iter().any(|file| {
             list.record(&Destination::of_file(&module, file)).digest == record.digest
-                && file.metadata().is_ok_and(|metadata| metadata.len() > 0)
+                && has_key(file) == Some(true)
         })
     }
 
