@@ -100,11 +100,11 @@ pub(crate) struct TeamInit {
 pub(crate) struct TeamAdd {
     /// A file of SSH or age public keys (- is standard input), a public key, or
     /// key_provider.TYPE.NAME
-    #[arg(required = true, value_name = "MEMBER")]
+    #[arg(required_unless_present = "recovery", value_name = "MEMBER")]
     pub(crate) members: Vec<PathBuf>,
     /// Add the keys as recovery keys, which starts a new generation
-    #[arg(long)]
-    pub(crate) recovery: bool,
+    #[arg(long, value_name = "KEY", num_args = 0..)]
+    pub(crate) recovery: Option<Vec<PathBuf>>,
     /// The name for the keys, which also renames existing ones [default: the name of the .pub file,
     /// or else the key's comment]
     #[arg(long)]

@@ -252,8 +252,9 @@ impl Report {
         lists::note_changed(self.changed_lists.iter().cloned());
         if !self.old_copies.is_empty() {
             let paths = self.old_copies.iter().map(|path| files::shown(path));
+            let check = advice::current().command("keyhost status --check");
             stderr::note(&format!(
-                "note: keyhost cannot detect a typo in the new passphrase, so it kept these copies with the old key:\n  {}\nDelete them once `keyhost status --check` passes with the passphrase from your records.",
+                "note: keyhost cannot detect a typo in the new passphrase, so it kept these copies with the old key:\n  {}\nDelete them once `{check}` passes with the passphrase from your records.",
                 Vec::from_iter(paths).join("\n  ")
             ));
         }

@@ -55,7 +55,7 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
         TeamCommand::Convert { members, recovery } => setup::convert(global, members, recovery),
         TeamCommand::Add(command) => {
             let members = arguments::named_members(command)?;
-            if command.recovery {
+            if command.recovery.is_some() {
                 return edit(&|key| key.add_recovery(&members));
             }
             edit(&|key| key.add(&members))

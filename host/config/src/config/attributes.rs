@@ -206,6 +206,17 @@ impl Config {
             .is_some_and(|value| !value.is_null() && value.as_str() != Some(""))
     }
 
+    /// Whether an attribute evaluates to a string that is neither empty nor `value`.
+    #[doc(hidden)]
+    pub fn has_other_string(&self, address: &Address, name: &str, value: &str) -> bool {
+        self.attribute(address, name)
+            .and_then(|attribute| self.evaluator().evaluate(&attribute.value).ok())
+            .is_some_and(|own| {
+                own.as_str()
+                    .is_some_and(|own| !own.is_empty() && own != value)
+            })
+    }
+
     /// An error at an attribute of a block.
     pub fn attribute_error(
         &self,

@@ -67,6 +67,9 @@ pub(crate) const NAME: &str = "team";
 /// The default name of the key file.
 pub(crate) const FILE_NAME: &str = "keyhost.team";
 
+/// What the name of a key file's list of states adds to its own.
+pub(crate) const STATES_EXTENSION: &str = "states";
+
 pub(super) fn attributes() -> Vec<Attribute> {
     vec![
         Attribute {

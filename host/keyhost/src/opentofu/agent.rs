@@ -35,6 +35,7 @@ use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use keyhost_config::Config;
 use keyhost_config::KeySecret;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
@@ -239,6 +240,14 @@ impl Agent {
 
     pub(crate) fn announce_wait(&self, message: &str) {
         self.options.callbacks.announce_wait(message);
+    }
+
+    /// Shows the warnings from loading a configuration.
+    #[doc(hidden)]
+    pub fn warn_about_config(&self, config: &Config) {
+        for warning in config.warnings() {
+            self.warn(&Message::parse(warning));
+        }
     }
 
     /// Warns if the checks so far have relied on an incomplete search of the repository.

@@ -84,6 +84,7 @@ fn each_module_of_the_compliance_crate_uses_only_those_before_it() {
         "recorded",
         "context",
         "recording",
+        "second_value",
         "check",
         "suites",
         "runner",

@@ -7,11 +7,10 @@ const RENDERER: [&str; 1] = ["host/secrets/src/message.rs"];
 
 /// The files that call `Message::parse`, because an interface there has a whole message in a
 /// `String`. A new interface must take a `Message` instead.
-const ADAPTERS: [&str; 24] = [
+const ADAPTERS: [&str; 25] = [
     "compliance/src/untrusted.rs",
     "host/cli/src/commands/state/rewrite.rs",
     "host/cli/src/commands/status/text.rs",
-    "host/cli/src/commands/team/retire.rs",
     "host/cli/src/global.rs",
     "host/cli/src/stderr.rs",
     "host/config/src/source.rs",
@@ -22,8 +21,10 @@ const ADAPTERS: [&str; 24] = [
     "host/keyhost/src/keys/log_file.rs",
     "host/keyhost/src/kms/credentials.rs",
     "host/keyhost/src/kms/error.rs",
+    "host/keyhost/src/opentofu/agent.rs",
     "host/keyhost/src/opentofu/encryption.rs",
     "host/keyhost/src/opentofu/safeguards/diagnosis/finding.rs",
+    "host/keyhost/src/opentofu/server/request.rs",
     "host/keyhost/src/opentofu/team_commands/retire/state.rs",
     "host/native/src/provider.rs",
     "host/sandbox/src/component.rs",
@@ -35,7 +36,7 @@ const ADAPTERS: [&str; 24] = [
 ];
 
 /// The files that indent a line in a report, in help or in HCL. An error does not belong here.
-const INDENTING: [&str; 17] = [
+const INDENTING: [&str; 19] = [
     "compliance/src/crashes.rs",
     "compliance/src/report/text.rs",
     "host/cli/src/cli/help.rs",
@@ -45,12 +46,14 @@ const INDENTING: [&str; 17] = [
     "host/cli/src/commands/inspect.rs",
     "host/cli/src/commands/new.rs",
     "host/cli/src/commands/oci/add/summary.rs",
+    "host/cli/src/commands/rekey.rs",
     "host/cli/src/commands/state/inspect.rs",
     "host/cli/src/commands/team.rs",
     "host/cli/src/commands/team/setup.rs",
     "host/config/src/edit/encryption_editor.rs",
     "host/fuzz/src/lib.rs",
     "host/keyhost/src/opentofu/safeguards/guard/unguarded.rs",
+    "host/keyhost/src/opentofu/server/destination.rs",
     "host/keyhost/src/opentofu/team_commands/setup.rs",
     "host/test-support/src/paths.rs",
 ];

@@ -46,7 +46,9 @@ impl Attributes {
     /// Returns a warning for each attribute whose setting keyhost ignores.
     pub(super) fn warnings(&self) -> Vec<String> {
         let ignored = "skip_metadata_api_check is ignored: set AWS_EC2_METADATA_DISABLED instead";
-        Vec::from_iter(self.skip_metadata_api_check.map(|_| ignored.to_owned()))
+        let is_in_vain = self.skip_metadata_api_check == Some(true)
+            && std::env::var_os("AWS_EC2_METADATA_DISABLED").is_none();
+        Vec::from_iter(is_in_vain.then(|| ignored.to_owned()))
     }
 
     /// # Errors

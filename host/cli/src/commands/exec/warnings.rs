@@ -10,7 +10,6 @@ use std::path::Path;
 use keyhost::team::Selector;
 use keyhost::tofu::Migration;
 use keyhost::tofu::diagnosis::{self, Finding};
-use keyhost_secrets::message::Message;
 
 use super::encryption::Setup;
 use crate::cli::Exec;
@@ -19,9 +18,7 @@ use crate::{advice, stderr};
 /// Warns about the configuration and the module. The agent shows each of its warnings only once.
 pub(super) fn warn_before(command: &Exec, setup: &Setup) {
     let config = setup.module.config();
-    for warning in config.warnings() {
-        setup.agent.warn(&Message::parse(warning));
-    }
+    setup.agent.warn_about_config(config);
     setup.agent.warn_about_search();
 
     if !setup.expects_tofu(command) {

@@ -28,7 +28,7 @@ const NAMED_STATES: usize = 3;
 const ACCESS_LIMITS: [&str; 4] = [
     "whether they kept a copy of a remaining key, such as a CI job's or the recovery key",
     "backups, bucket versions, saved plans and copies that were made earlier",
-    "directories that were skipped or not searched, and commits that this clone lacks",
+    "directories that were skipped or not searched, and commits or local states that this clone lacks",
     "states and key files that exist only on other branches, or that an outdated branch writes",
 ];
 

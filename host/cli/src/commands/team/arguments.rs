@@ -15,7 +15,17 @@ use crate::files;
 
 /// The members that `team add` is given, with the name from `--name`, if any.
 pub(super) fn named_members(command: &TeamAdd) -> anyhow::Result<Vec<NewMember>> {
-    let members = members(&command.members)?;
+    // In `team init`, the same arguments would add a member and a recovery key.
+    let paths = match (&command.members[..], command.recovery.as_deref()) {
+        ([], Some([])) => return Err(UsageError::new("--recovery needs a key".to_owned()).into()),
+        ([], Some(paths)) | (paths, None | Some([])) => paths,
+        _ => {
+            let error = "add members and recovery keys in separate commands";
+            return Err(UsageError::new(error.to_owned()).into());
+        }
+    };
+
+    let members = members(paths)?;
     let Some(name) = &command.name else {
         return Ok(members);
     };

@@ -216,12 +216,16 @@ pub(super) fn convert(
 
     let file = Editable::read(&path)?;
     let mut setup = Setup::new(&providers, &file.text, &key_file(&path))?;
-    let fallback = setup.fallback.ok_or_else(|| {
+    let fallback = setup.fallback.take().ok_or_else(|| {
         message!(
             "{name} does not encrypt states",
             help = "run `keyhost team init`"
         )
     })?;
+    let mut dropped = Vec::new();
+    if !arguments.is_empty() {
+        dropped = setup.drop_odd_passphrases(&providers)?;
+    }
     setup.members.extend(members(arguments)?);
     ensure!(
         !setup.members.is_empty(),
@@ -238,6 +242,9 @@ pub(super) fn convert(
     let mut report = create_for(global, &path, &setup.text, &keys)?;
     file.replace(&with_team_comment(&setup.text))?;
 
+    for reason in dropped {
+        report += &format!("not a member: {}\n", reason.summary());
+    }
     report += &format!("changed {name}, where {fallback} is now the fallback: commit it\n");
     report += &report_ignored(&path);
     lists::update(global, files::parent(&path), &mut report)?;

@@ -10,6 +10,7 @@
 //! - A *nearer file*, whatever the kind of key. A module uses the nearest `keyhost.hcl`, so if
 //!   `prod/` has got its own since, an old branch would still use the root's key. Here too, a
 //!   checkout that has the commit has deleted the file on purpose.
+//! - The key file's list of states, without which a write would not record its location.
 //! - The removal of an `age` recipient or a recovery key from its [list](key_lists).
 //!
 //! A comparison that fails is a refusal too. If no default branch has the key file, this user's
@@ -39,7 +40,7 @@ use super::contents::Contents;
 use super::copies::KeptCopy;
 use super::error::{EXEMPT_FROM_FILTER, TeamError, for_key};
 use super::file::KeyFile;
-use super::{FILE_NAME, Team};
+use super::{FILE_NAME, STATES_EXTENSION, Team};
 use crate::error::{Result, failure};
 use crate::git::default_branch::{DefaultBranch, Entry};
 use crate::git::worktree;
@@ -71,8 +72,10 @@ pub(crate) fn outdated(
 pub(crate) struct Comparisons {
     key_files: Mutex<BTreeMap<Address, Compared>>,
     /// For each worktree, the configurations and key files of its default branches.
-    published: Mutex<BTreeMap<PathBuf, Compared<Vec<(DefaultBranch, Vec<Entry>)>>>>,
+    published: Mutex<BTreeMap<PathBuf, Compared<Vec<BranchFiles>>>>,
 }
+
+type BranchFiles = (DefaultBranch, Vec<Entry>);
 
 /// The part of [`outdated`] that depends on the module, for keyhost's own commands.
 pub(crate) fn nearer_file(providers: &KeyProviders<'_>, module: &Path) -> Option<Message> {
@@ -153,7 +156,7 @@ pub(crate) fn check_dropped_readers(
 fn compare(key_files: &[OwnKeyFile], lists: &[KeyList], nearer: &[PathBuf]) -> Compared {
     let own_paths = key_files
         .iter()
-        .map(|own| &own.path)
+        .flat_map(|own| [&own.path, &own.states])
         .chain(lists.iter().map(|list| &list.path));
     let paths: Vec<&Path> = own_paths.chain(nearer).map(PathBuf::as_path).collect();
 
@@ -162,6 +165,9 @@ fn compare(key_files: &[OwnKeyFile], lists: &[KeyList], nearer: &[PathBuf]) -> C
         let entries = branch.entries(&paths).map_err(cannot_compare)?;
         for own in key_files.iter().filter(|own| branch.covers(&own.path)) {
             own.compare(&branch, entries.iter().find(|entry| entry.path == own.path))?;
+            if entries.iter().any(|entry| entry.path == own.states) {
+                own.require_list_of_states(&branch)?;
+            }
         }
         for list in lists {
             if let Some(entry) = entries.iter().find(|entry| entry.path == list.path) {
@@ -195,6 +201,8 @@ struct OwnKeyFile {
     team: Arc<Team>,
     /// The canonical path.
     path: PathBuf,
+    /// The path of its list of states.
+    states: PathBuf,
 }
 
 impl OwnKeyFile {
@@ -214,7 +222,8 @@ impl OwnKeyFile {
         // A key file that cannot be loaded is reported when its key is requested.
         let team = Team::load(providers, &address).ok()?;
         let path = team.block.path.canonicalize().ok()?;
-        Some(Self { team, path })
+        let states = path.with_added_extension(STATES_EXTENSION);
+        Some(Self { team, path, states })
     }
 
     fn contents(&self) -> &Contents {
@@ -238,6 +247,21 @@ impl OwnKeyFile {
             cause = "the former members can decrypt what this checkout encrypts"
         );
         require_merged(branch, &self.path, refusal)
+    }
+
+    fn require_list_of_states(&self, branch: &DefaultBranch) -> Compared {
+        if self.states.exists() {
+            return Ok(());
+        }
+
+        let list = shown_text::path(&relative(&self.states));
+        Err(message!(
+            "the remote's default branch has {list}, but this checkout has not",
+            cause = "no list would have the states that this checkout writes",
+            help = "take it with `git checkout {} -- {}`",
+            branch.name,
+            shell_word(&list)
+        ))
     }
 
     /// The contents of `entry`, unless it is a link or has no generation in common with this file.

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use keyhost_config::lookup;
+use keyhost_config::paths::canonical;
 use keyhost_config::reference::Address;
 use keyhost_secrets::message::shell_word;
 use keyhost_secrets::secret::Secret;
@@ -105,9 +106,11 @@ impl<'a> TeamProvider<'a> {
             path.is_file()
                 && KeyFile::read(&path).is_ok_and(|file| file.contents.has(&entry.reference))
         };
-        let config = lookup::candidates(self.providers.config.directory(), None)
+        let own = canonical(self.providers.config.directory());
+        let config = lookup::candidates(&own, None)
             .into_iter()
             .flatten()
+            .filter(|config| config.parent() != Some(&own))
             .find(has_generation)?;
 
         let config = shown_text::path(&lookup::relative(&config));

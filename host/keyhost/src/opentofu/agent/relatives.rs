@@ -82,7 +82,7 @@ pub(crate) fn config_of_key_file(agent: &Agent, unit: &Unit, file: &Path) -> Res
         failure(message!(
             "no {FILE_NAME} beside {} encrypts states with that key file",
             shown(file),
-            help = "add a `key_provider \"team\"` block for that file, and make its method the state's fallback until you have run `keyhost rekey`"
+            help = "add a `key_provider \"team\"` block for that file, with the state's provider address as `encrypted_metadata_alias`; make its method the state's fallback, and rekey without `--migrate-from`"
         ))
     };
     let path = file.with_file_name(FILE_NAME);

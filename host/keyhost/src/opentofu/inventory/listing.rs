@@ -10,19 +10,20 @@ use std::path::{Path, PathBuf};
 use keyhost_config::lookup::encryption_blocks;
 use keyhost_config::target::TargetName;
 use keyhost_config::workspace;
+use keyhost_secrets::message::message;
 
 use super::discovery::{Candidate, Found, search};
 use super::root_modules::{roots_among, sources};
 use super::{Inventory, locate};
 use crate::error::{Result, UnitError};
 use crate::keys::team::{file_of_states, for_reading_blocks};
-use crate::opentofu::state_resolution::backend::Backend;
+use crate::opentofu::state_resolution::backend::{Backend, has_state_name};
 use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::site::{Location, Site};
 use crate::opentofu::state_resolution::standalone::load::load_nested_config;
-use crate::opentofu::state_resolution::state_list::{Conflicts, Destination, StateList};
+use crate::opentofu::state_resolution::state_list::{Conflicts, Destination, StateList, refused};
 use crate::opentofu::state_resolution::tree::Tree;
-use crate::paths::{canonical, repository};
+use crate::paths::{argument, canonical, repository, shown};
 
 /// The result of [`Inventory::list_known_states`].
 #[derive(Default)]
@@ -48,12 +49,14 @@ impl Inventory<'_> {
             by_key_file.entry(key_file).or_default();
         }
 
+        let mut modules = Vec::new();
         for module in modules_with_states(&lookup, top) {
             let config = lookup.state_config(&module.source, None).ok().flatten();
             if !config.is_some_and(|config| self.has_team_block(&config)) {
                 continue;
             }
 
+            modules.push(canonical(&module.listing.path));
             match self.destinations(&lookup, &module) {
                 Ok(found) => {
                     for (key_file, destination) in found {
@@ -69,14 +72,21 @@ impl Inventory<'_> {
         let is_root = repository(&top).is_none_or(|root| root == top);
         for (key_file, destinations) in by_key_file {
             let path = StateList::path_of(&key_file);
-            let is_new = (is_root || key_file.starts_with(&top)) && StateList::create(&key_file)?;
-            if !path.exists() {
-                continue;
+            let is_new = !path.exists();
+            if is_new {
+                if !is_root && !key_file.starts_with(&top) {
+                    continue;
+                }
+                refuse_abandoned_list(&lookup.tree(), &path)?;
+                StateList::create(&key_file)?;
             }
 
             let add_all = |list: &mut StateList| {
                 for destination in &destinations {
                     list.add(destination);
+                }
+                if !list.text.records().all(|record| list.has_module(record)) {
+                    follow_state_files(list, &lookup.tree(), &modules);
                 }
             };
             if StateList::edit(&key_file, Conflicts::KeepBothSides, add_all)? || is_new {
@@ -172,6 +182,40 @@ impl Inventory<'_> {
             }
         }
         Ok(found)
+    }
+}
+
+/// Refuses a `new` list while another has lines but no key file. That file has probably moved, and
+/// the new list would lack the locations that only a write has shown.
+fn refuse_abandoned_list(tree: &Tree, new: &Path) -> Result<()> {
+    let lists = tree.files(|name| name.ends_with(".team.states"));
+    for key_file in lists.map(|list| list.with_extension("")) {
+        if !key_file.exists()
+            && let Some(list) = StateList::read(&key_file)?
+            && list.text.records().next().is_some()
+        {
+            return Err(refused(message!(
+                "{} lists states, but has no key file beside it",
+                shown(&list.path),
+                help = "if that key file has moved, run `git mv {} {}`; if none of those states has its key any longer, delete the list",
+                argument(&list.path),
+                argument(new),
+                help = "then run `keyhost init`"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Updates the lines of the files that `-state=FILE` has written in a module that has moved since.
+fn follow_state_files(list: &mut StateList, tree: &Tree, modules: &[PathBuf]) {
+    for file in tree.files(has_state_name) {
+        for module in modules.iter().filter(|module| file.starts_with(module)) {
+            let destination = Destination::of_file(module, &file);
+            if list.line_before_move(&destination).is_some() {
+                list.add(&destination);
+            }
+        }
     }
 }
 

@@ -19,7 +19,6 @@ use std::mem;
 use std::path::{Path, PathBuf};
 
 use keyhost_config::module_values::VariableRoles;
-use keyhost_secrets::message::Message;
 
 use super::discovery::{Candidate, Found, search};
 use super::locate::{self, Located};
@@ -322,9 +321,8 @@ impl Inventory<'_> {
             };
             match self.resolve(&location) {
                 Ok(unit) => {
-                    for warning in unit.loaded.config.warnings() {
-                        self.servers[server].agent().warn(&Message::parse(warning));
-                    }
+                    let agent = self.servers[server].agent();
+                    agent.warn_about_config(&unit.loaded.config);
                     verdicts.push(Verdict::Covered(Box::new(location)));
                 }
                 Err(error) => verdicts.push(Verdict::Unknown(error)),

@@ -17,7 +17,6 @@ use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::crypto::random;
-use keyhost_secrets::message::Message;
 use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::secret::Secret;
 
@@ -230,9 +229,7 @@ fn respond_to_tofu(
     payload: &mut Payload,
 ) -> Result<Response> {
     let ResolvedCall { call, unit, .. } = resolved;
-    for warning in unit.loaded.config.warnings() {
-        agent.warn(&Message::parse(warning));
-    }
+    agent.warn_about_config(&unit.loaded.config);
     check_call(agent, resolved, stored.as_ref())?;
 
     // `tofu` encrypts with a target's first method. That is `Role::Encrypt` where it must not

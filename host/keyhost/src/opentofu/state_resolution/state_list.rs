@@ -9,6 +9,7 @@
 //! move without a change. A key file from before these lists has none, until `keyhost init` creates it.
 
 mod destination;
+mod server;
 mod text;
 
 use std::fs::File;
@@ -23,6 +24,7 @@ use tempfile::NamedTempFile;
 
 use super::tree::Listing;
 use crate::error::{Error, Result, UnitError};
+use crate::keys::team::STATES_EXTENSION;
 use crate::paths::{canonical, directory_of, is_absent, repository, shown, target};
 
 pub(crate) use destination::Destination;
@@ -42,7 +44,7 @@ pub(crate) struct StateList {
 
 impl StateList {
     pub(crate) fn path_of(key_file: &Path) -> PathBuf {
-        target(key_file).with_added_extension("states")
+        target(key_file).with_added_extension(STATES_EXTENSION)
     }
 
     /// `None` if the key file has no list.
@@ -84,16 +86,10 @@ impl StateList {
         })
     }
 
-    /// Returns whether the list is new.
-    pub(crate) fn create(key_file: &Path) -> Result<bool> {
+    pub(crate) fn create(key_file: &Path) -> Result<()> {
         let path = Self::path_of(key_file);
-        if path.exists() {
-            return Ok(false);
-        }
-
         let written = File::create_new(&path).and_then(|mut new| new.write_all(HEADER.as_bytes()));
-        written.map_err(|error| unwritable(&path, &error))?;
-        Ok(true)
+        written.map_err(|error| unwritable(&path, &error))
     }
 
     /// Applies `change` to an existing list. Returns whether that changed the file. Other processes
@@ -150,6 +146,15 @@ impl StateList {
             return;
         }
 
+        let moved = self.line_before_move(destination);
+        self.text.remove(|record| Some(record) == moved.as_ref());
+        if !self.has(destination) {
+            self.text.insert(self.record(destination));
+        }
+    }
+
+    /// The line that a location had in a module that is now missing.
+    pub(crate) fn line_before_move(&self, destination: &Destination) -> Option<Record> {
         // Every module has the same default local location. Only one that has brought its state
         // along can be taken for a missing module.
         let new = self.record(destination);
@@ -161,16 +166,10 @@ impl StateList {
                     && has_brought_state
                     && old.digest == Some(destination.digest(&self.directory, &old.module))
         };
-        let moved = self
-            .text
+        self.text
             .records()
             .find(|old| is_same_location(old) && !self.has_module(old))
-            .cloned();
-
-        self.text.remove(|record| Some(record) == moved.as_ref());
-        if !self.has(destination) {
-            self.text.insert(new);
-        }
+            .cloned()
     }
 
     pub(crate) fn remove(&mut self, destination: &Destination) {

@@ -132,10 +132,14 @@ pub(crate) struct Tree {
 impl Tree {
     /// The files named `*.team`.
     pub(crate) fn key_files(&self) -> impl Iterator<Item = PathBuf> {
+        self.files(|name| name.ends_with(".team"))
+    }
+
+    pub(crate) fn files(&self, is_selected: fn(&str) -> bool) -> impl Iterator<Item = PathBuf> {
         self.listings
             .iter()
-            .flat_map(|listing| {
-                let names = listing.files.iter().filter(|name| name.ends_with(".team"));
+            .flat_map(move |listing| {
+                let names = listing.files.iter().filter(move |name| is_selected(name));
                 names.map(|name| listing.path.join(name))
             })
             .filter(|path| path.is_file())

@@ -18,7 +18,7 @@ use keyhost_native::Settings;
 use keyhost_secrets::message::{Explain, Message, message};
 use serde_json::Value;
 
-use super::new_member::NewMember;
+use super::new_member::{Candidate, NewMember};
 use super::var_files::overriding_file;
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
@@ -83,6 +83,27 @@ impl Setup {
             members: members.transpose()?.unwrap_or_default(),
             fallback: old.map(|named| named.address.clone()),
         })
+    }
+
+    /// Leaves out the members whose passphrase may not become a new key, such as one with a stray
+    /// space. The fallback still reads the states that have it. Returns the reasons.
+    ///
+    /// # Errors
+    /// If a passphrase cannot be read.
+    #[doc(hidden)]
+    pub fn drop_odd_passphrases(&mut self, providers: &KeyProviders<'_>) -> Result<Vec<Message>> {
+        let mut reasons = Vec::new();
+        for member in std::mem::take(&mut self.members) {
+            let reason = match &member.candidate {
+                Candidate::Provider(address) => providers.odd_passphrase(address)?,
+                Candidate::Key(_) | Candidate::Named(_) => None,
+            };
+            match reason {
+                Some(reason) => reasons.push(reason),
+                None => self.members.push(member),
+            }
+        }
+        Ok(reasons)
     }
 }
 

@@ -149,10 +149,16 @@ fn a_file_is_limited_to_a_thousand_generations() {
         };
         (2..MAXIMUM_GENERATIONS - 1).for_each(|_| pad(&mut draft));
         let base = overwrite(key.path(), &draft);
-        key.rotate().expect("the last one");
-        let changes = key.verify(Some((&base, "base"))).expect("verified");
-        assert_eq!(changes.len(), 998);
         let error = key.rotate().err().expect("refused").to_string();
+        assert!(error.contains("keeps its last 100 generations for removals"));
+        let add_recovery_key = || {
+            let public = age::pq::Identity::generate().to_public().to_string();
+            key.add_recovery(&[NewMember::key(&public).expect("a key")])
+        };
+        add_recovery_key().expect("the last one");
+        let changes = key.verify(Some((&base, "base"))).expect("verified");
+        assert_eq!(changes.len(), 999);
+        let error = add_recovery_key().err().expect("refused").to_string();
         assert!(error.contains("would have more than 1000 generations"));
         (0..2).for_each(|_| pad(&mut draft));
         overwrite(key.path(), &draft);

@@ -198,7 +198,6 @@ impl Reached {
 /// The lines that unmerged branches have added, and that the checkout lacks.
 fn unmerged_records(list: &StateList) -> Result<Vec<(String, Record)>> {
     let own: BTreeSet<_> = list.text.records().collect();
-    let parse = |bytes: &[u8]| StateList::parse(&list.path, bytes, Conflicts::KeepBothSides);
     let changes = git::branches::unmerged_changes(&list.path).map_err(|cause| {
         let name = shown(&list.path);
         crate::error::failure(message!(
@@ -209,6 +208,16 @@ fn unmerged_records(list: &StateList) -> Result<Vec<(String, Record)>> {
 
     let mut added = Vec::new();
     for change in changes {
+        let parse = |bytes: &[u8]| {
+            StateList::parse(&list.path, bytes, Conflicts::KeepBothSides).map_err(|error| {
+                crate::error::failure(message!(
+                    "cannot read the list of states on the branch {}",
+                    sanitize(&change.branch),
+                    cause = error.explain().without_help(),
+                    help = "repair the list on that branch, then run `git fetch`"
+                ))
+            })
+        };
         let before = parse(&change.before)?;
         let before: BTreeSet<_> = before.text.records().collect();
         for record in parse(&change.after)?.text.records() {

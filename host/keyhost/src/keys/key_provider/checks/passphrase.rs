@@ -29,6 +29,7 @@ use crate::keys::key_provider::chain::{Chain, Evaluation, Node};
 use crate::keys::key_provider::class::Class;
 use crate::keys::key_provider::graph::block::SecretUse;
 use crate::keys::key_provider::selection::writer;
+use crate::keys::overridden::UNSET;
 
 /// The group's and others' write permission bits.
 const WRITABLE_BY_OTHERS: u32 = 0o022;
@@ -134,7 +135,7 @@ fn problem(
     if let Some(problem) = stray_bytes(value) {
         return Ok(Some(message!(
             "{problem}, which would become part of the key",
-            help = "supply only the passphrase itself"
+            help = "supply only the passphrase itself; if states already have this one, keep it as a fallback until you have rekeyed them"
         )));
     }
     if is_one_character(value) {
@@ -145,6 +146,16 @@ fn problem(
     }
 
     let config = providers.config;
+    // In a module's own `encryption` block, the variable takes precedence, as in OpenTofu.
+    if let Some(file) = config.without_override().filter(|_| !config.is_module())
+        && file.has_other_string(&node.address, name, value)
+    {
+        return Ok(Some(message!(
+            "comes from TF_ENCRYPTION, and differs from the configuration's own value",
+            help = "{UNSET}; if the variable is meant to set `{name}`, remove that attribute from the file"
+        )));
+    }
+
     for secret in config.key_secrets_of(|block| *block == node.address)? {
         let variable = &secret.variable;
         if !config.attribute_uses(&node.address, name, variable) {

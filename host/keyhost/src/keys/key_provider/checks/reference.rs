@@ -13,20 +13,21 @@ use crate::keys::key_provider::chain::Chain;
 use crate::keys::key_provider::graph::block::SecretUse;
 
 /// The starts that are a reference whatever follows.
-const PREFIXES: [&str; 12] = [
+const PREFIXES: [&str; 10] = [
     "op://",
     "keeper://",
     "pass://",
     "sm://",
-    "ref+",
     "ENC[",
     "${{",
     "$env:",
     "arn:aws",
     "@Microsoft.KeyVault(",
     "@Microsoft.AppConfiguration(",
-    "projects/",
 ];
+
+/// The starts that are a reference if the second string follows.
+const COMMON_PREFIXES: [(&str, &str); 2] = [("projects/", "/secrets/"), ("ref+", "://")];
 
 /// The starts that are a reference unless they begin a sentence.
 const LABELS: [&str; 6] = [
@@ -75,7 +76,11 @@ fn form(value: &str, secret_use: SecretUse) -> Option<String> {
     let is_one_word = !value.contains(char::is_whitespace);
 
     let labels = LABELS.iter().filter(|_| is_one_word);
-    let mut starts = PREFIXES.iter().chain(labels);
+    let common = COMMON_PREFIXES
+        .iter()
+        .filter(|(_, sign)| value.contains(sign))
+        .map(|(start, _)| start);
+    let mut starts = PREFIXES.iter().chain(labels).chain(common);
     if let Some(start) = starts.find(|start| value.starts_with(**start)) {
         return Some(format!("{start}…"));
     }
@@ -168,6 +173,8 @@ mod tests {
             "%kX9vQ2mTz7LpW4rB8%",
             "${kX9vQ2mTz7LpW4rB8",
             "vault: correct horse battery",
+            "projects/are hard and long",
+            "ref+kX9vQ2mTz7LpW4rB8/Q=",
             "kX9vQ2mTz://7LpW4rB8",
             "%",
         ] {

@@ -397,6 +397,12 @@ impl Undecryptable<'_> {
             })
     }
 
+    fn has_fixed_key_file(&self) -> bool {
+        let team = self.session.providers().blocks.team_of(&TargetName::State);
+        let config = self.session.config();
+        team.is_some_and(|team| !config.varying_attributes(&team).contains(&"file"))
+    }
+
     /// Names another key file that lists the state's generation.
     fn other_team(&self) -> Option<Message> {
         // Each entry is examined alone, because the advice needs the name under which it is stored.
@@ -406,11 +412,18 @@ impl Undecryptable<'_> {
         })?;
 
         let module = self.resolved.unit.site.source();
-        // The key files above the module are its own, or those that `--migrate-from parent` tries.
-        let (file, owner) =
-            self.file_with(&generation, |directory| !module.starts_with(directory))?;
+        let own = self.session.identity().parent()?;
+        // `--migrate-from parent` tries the key files above the configuration, and those that
+        // another workspace or variable selects beside it.
+        let is_selected = |directory: &Path| {
+            if directory == own {
+                return self.has_fixed_key_file();
+            }
+            directory.starts_with(own) || !module.starts_with(directory)
+        };
+        let (file, owner) = self.file_with(&generation, is_selected)?;
 
-        if file.with_file_name(FILE_NAME).is_file() {
+        if file.parent() != Some(own) && file.with_file_name(FILE_NAME).is_file() {
             return Some(owner.help(format!(
                 "if you moved the module, run `keyhost rekey --migrate-from {} {}`",
                 argument(&file),
@@ -420,7 +433,7 @@ impl Undecryptable<'_> {
 
         let from_config = relative_to(&canonical(self.session.path().parent()?), &file);
         let literal = |text: &str| quote(&sanitize(text));
-        Some(owner.help(format!("if you moved the module, add a `key_provider \"team\"` block with `file = {}` and `encrypted_metadata_alias = {}`, and make its method the state's fallback until you have run `keyhost rekey`",
+        Some(owner.help(format!("if you moved the module or changed its key file, add a `key_provider \"team\"` block with `file = {}` and `encrypted_metadata_alias = {}`, and make its method the state's fallback until you have run `keyhost rekey`",
             literal(&from_config.to_string_lossy()),
             literal(alias)
         )))

@@ -64,6 +64,16 @@ impl Backend {
             }
         }
 
+        // Consul's scheme is an option, which the address may have too.
+        if self.kind == "consul"
+            && let Some(Value::String(address)) = identity.get_mut("address")
+        {
+            let server = address
+                .split_once("://")
+                .map_or(&**address, |(_, rest)| rest);
+            *address = server.trim_end_matches('/').to_owned();
+        }
+
         if self.kind == "pg" {
             let text = identity.get("conn_str").and_then(Value::as_str);
             let database = database(text.unwrap_or_default(), environment);

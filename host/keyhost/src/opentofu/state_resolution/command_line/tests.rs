@@ -68,7 +68,7 @@ fn words_that_may_have_another_meaning_are_doubts_that_quote_no_value() {
         ),
         ("apply -SECRET", "", "the option is unknown"),
         (
-            "apply -var-file -no-color x",
+            "apply -var-file -refresh-only x",
             "",
             "the option `-var-file` has no value",
         ),

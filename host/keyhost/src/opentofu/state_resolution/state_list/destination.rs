@@ -56,6 +56,7 @@ impl Destination {
     pub(super) fn digest(&self, directory: &Path, module: &str) -> String {
         let top = repository(directory).unwrap_or(directory);
         let mut identity = self.backend.identity(&self.environment);
+        super::server::resolve(self, &mut identity);
 
         for (name, value) in &mut identity {
             let is_path = self.backend.is_local() || name.ends_with("_path");

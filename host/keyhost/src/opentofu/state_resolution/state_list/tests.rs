@@ -175,3 +175,94 @@ fn a_list_above_the_limit_is_refused() {
     let error = StateList::read(&key_file).err().expect("refused");
     assert!(error.to_string().contains("larger than"), "{error}");
 }
+
+#[test]
+fn a_bare_carriage_return_ends_a_line() {
+    let text = Text::parse(&format!("# Header\rapp {DIGEST}\r"), Conflicts::Refuse);
+    assert_eq!(text.expect("valid").records().count(), 1);
+}
+
+#[test]
+fn the_scheme_of_a_consul_address_is_an_option() {
+    let at = |address| {
+        digest(
+            "consul",
+            &json!({ "path": "app" }),
+            &[("CONSUL_HTTP_ADDR", address)],
+        )
+    };
+    assert_eq!(at("consul:8500"), at("https://consul:8500/"));
+    assert_ne!(at("consul:8500"), at("consul:8501"));
+}
+
+#[test]
+fn an_aws_profile_counts_as_the_server_that_it_selects() {
+    let home = tempfile::tempdir().expect("a directory");
+    let path = home.path().join("config");
+    let config = "\
+[default]
+region = eu-west-1
+[profile dev]
+endpoint_url = https://dev.example
+[profile prod]
+endpoint_url = https://dev.example
+services = own
+[services own]
+s3 =
+  endpoint_url = https://prod.example:9000
+";
+    fs::write(&path, config).expect("written");
+    let file = ("AWS_CONFIG_FILE", path.to_str().expect("UTF-8"));
+    let with = |variable| {
+        digest(
+            "s3",
+            &json!({ "bucket": "a", "key": "b" }),
+            &[file, variable],
+        )
+    };
+
+    for (profile, endpoint) in [
+        ("default", ""),
+        ("dev", "https://dev.example"),
+        ("prod", "https://prod.example:9000"),
+    ] {
+        assert_eq!(
+            with(("AWS_PROFILE", profile)),
+            with(("AWS_ENDPOINT_URL", endpoint)),
+            "{profile}"
+        );
+    }
+    assert_ne!(with(("AWS_PROFILE", "dev")), with(("AWS_PROFILE", "prod")));
+}
+
+#[test]
+fn a_kubeconfig_counts_as_the_server_that_it_selects() {
+    let home = tempfile::tempdir().expect("a directory");
+    let config = "\
+current-context: dev
+contexts:
+- { name: dev, context: { cluster: small } }
+- { name: prod, context: { cluster: large } }
+clusters:
+- name: small
+  cluster:
+    server: https://dev.example:6443
+- name: large
+  cluster:
+    server: https://prod.example:6443
+";
+    fs::write(home.path().join("config"), config).expect("written");
+    let home = ("HOME", home.path().to_str().expect("UTF-8"));
+    let on = |host| digest("kubernetes", &json!({ "host": host }), &[]);
+
+    let current = digest("kubernetes", &json!({ "config_path": "~/config" }), &[home]);
+    assert_eq!(current, on("https://dev.example:6443"));
+    let variables = [
+        home,
+        ("KUBE_CONFIG_PATHS", "/absent:~/config"),
+        ("KUBE_CTX", "prod"),
+    ];
+    let named = digest("kubernetes", &json!({}), &variables);
+    assert_eq!(named, on("https://prod.example:6443"));
+    assert_ne!(current, named);
+}

@@ -80,7 +80,8 @@ impl Text {
         let mut lines = Vec::new();
         // The records of both sides of the current conflict.
         let mut merged = None;
-        for (line, number) in text.lines().map(str::trim).zip(1..) {
+        let all_lines = text.lines().flat_map(|line| line.split('\r'));
+        for (line, number) in all_lines.map(str::trim).zip(1..) {
             let is_marker = |marker: &&str| line.starts_with(marker);
             if CONFLICT_MARKERS.iter().any(is_marker) {
                 if conflicts == Conflicts::KeepBothSides {
