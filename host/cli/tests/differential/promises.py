@@ -1,4 +1,4 @@
-"""The one outcome that docs/reference/key-decisions.md gives each row of mistakes.py.
+"""The one outcome that docs/reference/rules.md gives each row of mistakes.py.
 
 1. A module reads and writes only with the methods that its own keyhost.hcl names.
 2. Only `rekey` changes who can read a state.

@@ -1,5 +1,5 @@
 //! Classifies a key provider by what it can do, which decides what keyhost can check about its keys.
-//! `docs/reference/key-decisions.md` has the table of these checks.
+//! `docs/reference/providers.md` describes these checks.
 
 use keyhost_policy::grants::Grants;
 
