@@ -4,9 +4,12 @@
 //! few inputs: the block, the metadata, the host's random bytes, the clock and the service's
 //! responses. A [`Recording`] holds all of them, so a replay gives the same result without a server.
 //! A check changes one input, and sees whether the key or a request follows.
+//! A response that repeats a value of its request, such as an ID, [repeats the new one](echo).
 //!
 //! Recorded responses fit only the recorded key. To learn what the service makes of another one, a
 //! check chooses just the random bytes, with [`Recording::repeat_with_service`].
+
+mod echo;
 
 use std::sync::Arc;
 
@@ -27,6 +30,8 @@ use crate::subject::{Failure, Settings};
 pub(crate) struct Recording {
     pub(crate) settings: Settings,
     pub(crate) metadata: Option<String>,
+    /// The recorded call's [`Observed::requests`].
+    pub(crate) requests: Vec<String>,
     /// The responses, in the order of the requests. A request gets its response whatever it says.
     pub(crate) responses: Vec<Response<Vec<u8>>>,
     /// The first bytes that `random-bytes` and `wasi:random` return.
@@ -73,6 +78,7 @@ impl Recording {
         let recording = Self {
             settings: settings.clone(),
             metadata: metadata.map(str::to_owned),
+            requests: observed.requests.clone(),
             responses: observed.responses.clone(),
             random: observed.draws.concat(),
             seed: context.options.seed,
@@ -272,13 +278,17 @@ impl Observer for Player {
         Some(self.replayed()?.time)
     }
 
-    fn simulate(&self, _: &http::Request<Vec<u8>>) -> Response<Vec<u8>> {
+    fn simulate(&self, request: &http::Request<Vec<u8>>) -> Response<Vec<u8>> {
         let mut events = self.events.lock();
-        let response = self
-            .replayed()
-            .and_then(|recording| recording.responses.get(events.answered));
+        let position = events.answered;
         events.answered += 1;
-        response.cloned().unwrap_or_else(simulation::not_found)
+
+        let response = self.replayed().and_then(|recording| {
+            let response = recording.responses.get(position)?;
+            let recorded = recording.requests.get(position)?;
+            Some(echo::adapt(response, recorded, request))
+        });
+        response.unwrap_or_else(simulation::not_found)
     }
 
     fn exchange(&self, request: &str, response: &Response<Vec<u8>>) -> Option<Vec<u8>> {

@@ -19,11 +19,26 @@ pub trait Deviation: 'static {
     /// Whether each request has a nonce, which the service accepts only once and must repeat.
     const SENDS_NONCE: bool = false;
 
+    /// Whether each request has a challenge, which the service must return in reverse. That stands
+    /// for a signature.
+    const SENDS_CHALLENGE: bool = false;
+
+    /// Whether the service makes the data key.
+    const SERVICE_MAKES_KEY: bool = false;
+
     /// How often a request is repeated after status 429.
     const RETRIES: u32 = 0;
 
-    /// A required attribute that is sent with the new key, and stored for the unwrap request.
+    /// An attribute that is sent with the new key, and stored for the unwrap request.
     const STORED_ATTRIBUTE: Option<&str> = None;
+
+    /// Whether a block must set [`Deviation::STORED_ATTRIBUTE`].
+    const REQUIRES_ATTRIBUTE: bool = true;
+
+    /// Makes an ID for a request, which the service must repeat.
+    fn request_id() -> Option<Value> {
+        None
+    }
 
     /// Makes a data key.
     fn new_key() -> Vec<u8> {
@@ -98,7 +113,9 @@ impl<D: Deviation> Plugin for Client<D> {
             Attribute::passphrase("token", "The API token.").required(),
         ];
         if let Some(name) = D::STORED_ATTRIBUTE {
-            attributes.push(Attribute::string(name, "Either `first` or `second`.").required());
+            let mut attribute = Attribute::string(name, "Either `first` or `second`.");
+            attribute.required = D::REQUIRES_ATTRIBUTE;
+            attributes.push(attribute);
         }
 
         Descriptor {
@@ -139,7 +156,14 @@ impl<D: Deviation> KeyProvider for Client<D> {
         let (key, metadata) = match stored {
             Some(stored) => (unwrap(&stored)?, stored),
             None => {
-                let key = D::new_key();
+                let key = if D::SERVICE_MAKES_KEY {
+                    let Unwrapped { plaintext } =
+                        post::<D, _>(&block, "generate", session.as_bytes(), &body)?;
+                    plaintext.to_vec()
+                } else {
+                    D::new_key()
+                };
+
                 let mut body = body.clone();
                 body["plaintext"] = key.clone().into();
                 for (name, value) in &block.others {
@@ -171,6 +195,12 @@ fn post<D: Deviation, T: DeserializeOwned>(
     if D::SENDS_NONCE {
         body["nonce"] = nonce(16).into();
     }
+    if D::SENDS_CHALLENGE {
+        body["challenge"] = nonce(16).into();
+    }
+    if let Some(id) = D::request_id() {
+        body["id"] = id;
+    }
 
     let send = || {
         Request::post(&format!("{}/{verb}", block.address))?
@@ -186,7 +216,7 @@ fn post<D: Deviation, T: DeserializeOwned>(
     }
 
     match response.status {
-        200 if response.json::<Value>()?["nonce"] != body["nonce"] => {
+        200 if !is_response_to(&body, &response.json()?) => {
             Err(Error::failure("the response is for another request"))
         }
         200 => Ok(response.json()?),
@@ -194,6 +224,17 @@ fn post<D: Deviation, T: DeserializeOwned>(
             .and_then(|body| serde_json::from_value(body).ok())
             .ok_or_else(|| Error::failure(format!("the service returned {status}"))),
     }
+}
+
+fn is_response_to(request: &Value, response: &Value) -> bool {
+    let mut proof = request["challenge"].clone();
+    if let Some(bytes) = proof.as_array_mut() {
+        bytes.reverse();
+    }
+
+    response["nonce"] == request["nonce"]
+        && response["id"] == request["id"]
+        && response["proof"] == proof
 }
 
 /// Exports a [`Client`] with the given items of [`Deviation`].

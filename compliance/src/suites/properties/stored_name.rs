@@ -7,9 +7,11 @@
 //! steer the request.
 //!
 //! A provider with this fault reads its data under any name, so nothing else shows that the attribute
-//! selects the key, and an operator's case file does not declare it. Every required attribute is
-//! therefore tested too, unless it is named as a parameter, such as a version or an algorithm.
-//! Reading with the stored value of a parameter is right, because the block's may have changed.
+//! selects the key, and an operator's case file does not declare it. Every attribute is therefore
+//! tested, unless it is a *parameter*, such as a version or an algorithm. Reading with the stored
+//! value of a parameter is right, because the block's may have changed. The mock cannot tell the two
+//! apart, because it may ignore a tenant just as it ignores a padding. So a parameter is known by its
+//! name, or by a value that names a hash function.
 
 use keyhost_policy::descriptor::Attribute;
 use serde_json::Value;
@@ -18,7 +20,7 @@ use super::Generated;
 use crate::case::Declaration;
 use crate::check::{CheckResult, Finding, completed_cases};
 use crate::context::with_decryption_keys;
-use crate::generator::unquoted;
+use crate::generator::{TrialBlock, unquoted};
 use crate::leak::{contains_whole, contains_word};
 use crate::mutate::leaves;
 use crate::recording::{Observed, Recording};
@@ -32,7 +34,7 @@ const MAXIMUM_VALUES: usize = 4;
 const OTHER_SERVER: &str = "https://other.invalid";
 
 /// The last words in the names of attributes that say how a key is used, and not which one. A `hash`
-/// is not among them, because it may be a key's fingerprint.
+/// is not among them, because it may be a key's fingerprint. Its value decides.
 const PARAMETERS: [&str; 15] = [
     "alg",
     "algorithm",
@@ -51,13 +53,42 @@ const PARAMETERS: [&str; 15] = [
     "version",
 ];
 
+/// In lower case, and without punctuation.
+const HASH_FUNCTIONS: [&str; 15] = [
+    "blake2b",
+    "blake2s",
+    "blake3",
+    "sha1",
+    "sha224",
+    "sha256",
+    "sha384",
+    "sha512",
+    "sha512224",
+    "sha512256",
+    "sha3224",
+    "sha3256",
+    "sha3384",
+    "sha3512",
+    "sm3",
+];
+
 pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
-    let stored = StoredKey::write(generated)?;
+    let main = StoredKey::write(generated, generated.main.block.clone())?;
 
     let mut findings = Vec::new();
     let mut count = 0;
     for attribute in &generated.probe.attributes {
-        let value = generated.main.block.value(attribute);
+        if attribute.kind.is_hidden() {
+            continue;
+        }
+
+        // A provider may store an optional attribute only if the block sets it.
+        let with_value = match main.block.value(attribute) {
+            Some(_) => None,
+            None => StoredKey::with_any_value(generated, attribute),
+        };
+        let stored = with_value.as_ref().unwrap_or(&main);
+        let value = stored.block.value(attribute);
         if !may_select_key(generated, attribute, value) {
             continue;
         }
@@ -76,14 +107,23 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
 }
 
 fn may_select_key(generated: &Generated<'_>, attribute: &Attribute, value: Option<&Value>) -> bool {
-    let context = generated.context;
-    if attribute.kind.is_hidden() {
-        return false;
-    }
+    is_known_to_select_key(generated, attribute, value)
+        || !is_parameter(&attribute.name) && !value.is_some_and(is_hash_function)
+}
 
+fn is_known_to_select_key(
+    generated: &Generated<'_>,
+    attribute: &Attribute,
+    value: Option<&Value>,
+) -> bool {
+    let context = generated.context;
     context.declares(Declaration::SelectsKey, &attribute.name)
         || value.is_some_and(|value| unquoted(value).contains(&context.service.url))
-        || attribute.required && !is_parameter(&attribute.name)
+}
+
+fn is_hash_function(value: &Value) -> bool {
+    let name = unquoted(value).to_lowercase().replace(['-', '_', '/'], "");
+    HASH_FUNCTIONS.contains(&name.as_str())
 }
 
 fn is_parameter(name: &str) -> bool {
@@ -149,20 +189,19 @@ fn accepts_other_key(generated: &Generated<'_>, attribute: &Attribute) -> Option
     ))
 }
 
-/// A key that was written under the main block, and the call that reads it.
+/// A key that was written under a block, and the call that reads it.
 struct StoredKey<'a> {
     generated: &'a Generated<'a>,
+    block: TrialBlock,
     metadata: Value,
     reading: Recording,
     usual: Observed,
 }
 
 impl<'a> StoredKey<'a> {
-    fn write(generated: &'a Generated<'a>) -> Result<Self, Skip> {
+    fn write(generated: &'a Generated<'a>, block: TrialBlock) -> Result<Self, Skip> {
         let context = generated.context;
-        let settings = generated
-            .main
-            .block
+        let settings = block
             .settings(generated.probe.descriptor)
             .map_err(Skip::Blocked)?;
         let (_, written) = Recording::new(context, &settings, None)?;
@@ -174,10 +213,30 @@ impl<'a> StoredKey<'a> {
 
         Ok(Self {
             generated,
+            block,
             metadata: document(&written),
             usual: reading.replay_unchanged(context)?,
             reading,
         })
+    }
+
+    /// Writes a key with a value for an attribute that the main block lacks. The values of the cases
+    /// come first, because the mock is most likely to accept them.
+    fn with_any_value(generated: &'a Generated<'a>, attribute: &Attribute) -> Option<Self> {
+        let context = generated.context;
+        let main = &generated.main.block;
+        let of_cases = second_keys(context, main, attribute).map(|key| key.block);
+        let made_up = generated
+            .blocks
+            .values(attribute)
+            .into_iter()
+            .flatten()
+            .take(MAXIMUM_VALUES)
+            .map(|value| main.with(attribute, Some(&value)));
+
+        context
+            .until_timeout(of_cases.chain(made_up))
+            .find_map(|block| Self::write(generated, block).ok())
     }
 
     /// Finds a stored copy of the attribute's `value` that a request follows to the `other` one.
@@ -195,12 +254,19 @@ impl<'a> StoredKey<'a> {
             })?;
 
         let name = &attribute.name;
+        let mut expected = format!("a request with the block's `{name}`, or an error");
+        if !is_known_to_select_key(self.generated, attribute, Some(value)) {
+            expected += &format!(
+                "; send the block's value, and list `{name}` in `selects_key` if old data needs the old value. Only a parameter may come from the metadata: its value is a hash function, or its name ends in a word such as `algorithm`, `mode` or `version`"
+            );
+        }
+
         Some(Finding::new(
             format!(
                 "metadata whose `{}` has {other} instead of {value}",
                 &pointer[1..]
             ),
-            format!("a request with the block's `{name}`, or an error"),
+            expected,
             "a request with the stored value",
         ))
     }
@@ -253,7 +319,7 @@ impl<'a> StoredKey<'a> {
 
     /// Whether the field stays the same under another value, as version 1 of the key with the ID 1 does.
     fn is_coincidence(&self, pointer: &str, attribute: &Attribute, other: &Value) -> bool {
-        let block = self.generated.main.block.with(attribute, Some(other));
+        let block = self.block.with(attribute, Some(other));
         let stored = self.metadata.pointer(pointer);
         match new_key(self.generated.context, &block) {
             Some(written) => document(&written).pointer(pointer) == stored,
@@ -268,7 +334,17 @@ fn document(written: &Observed) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use super::is_parameter;
+    use super::{is_hash_function, is_parameter};
+
+    #[test]
+    fn a_fingerprint_is_not_a_hash_function() {
+        for value in ["sha256", "SHA-512", "SHA3_256", "SHA-512/256"] {
+            assert!(is_hash_function(&value.into()), "{value}");
+        }
+        for value in ["sha256:9f86d081", "9f86d081", "sha256-key", ""] {
+            assert!(!is_hash_function(&value.into()), "{value}");
+        }
+    }
 
     #[test]
     fn the_last_word_of_a_name_says_whether_it_is_a_parameter() {

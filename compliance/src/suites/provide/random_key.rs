@@ -10,8 +10,8 @@
 //! that the component requests is not enough, because a language runtime requests some for itself.
 //!
 //! A provider may unwrap its new key again to verify it, and then rejects the recorded responses for
-//! any other key. Its keys are sampled with the service, and a byte counts if changing it causes that
-//! rejection. The service cannot be asked instead, because it may refuse a nonce that it has seen.
+//! any other key. Its keys are sampled with the service, and a byte counts if changing it takes the
+//! key out of the request that had it. The service cannot be asked instead, because it may refuse a nonce that it has seen.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -130,15 +130,17 @@ fn is_sent_first(recording: &Recording, live: &Observed, part: &[u8]) -> bool {
         return false;
     }
 
-    let sent = live
-        .requests
-        .iter()
-        .position(|request| contains_whole(request, part));
-    sent.is_some_and(|position| {
+    first_request_with(live, part).is_some_and(|position| {
         !live.responses[..position]
             .iter()
             .any(|response| has_part(response.body()))
     })
+}
+
+fn first_request_with(live: &Observed, part: &[u8]) -> Option<usize> {
+    live.requests
+        .iter()
+        .position(|request| contains_whole(request, part))
 }
 
 /// The same call with other random bytes.
@@ -190,12 +192,22 @@ impl KeyMaker<'_> {
     /// the unchanged recording, as one does that verifies a key from the clock.
     fn random_bytes_used(&self, live: &Observed) -> Option<usize> {
         let usual = self.replayed(&self.recording)?;
-        let changes_key = |range: Range<usize>| {
+        let with_inverted = |range: Range<usize>| {
             let mut recording = self.recording.clone();
             for byte in &mut recording.random[range] {
                 *byte = !*byte;
             }
-            self.replayed(&recording).as_ref() != Some(&usual)
+            recording.replay(self.context)
+        };
+        let has_effect = |draw: &Range<usize>| {
+            self.own_bytes(&with_inverted(draw.clone())).as_ref() != Some(&usual)
+        };
+        let changes_key = |position: &usize| {
+            let changed = with_inverted(*position..position + 1);
+            match self.own_bytes(&changed) {
+                Some(key) => key != usual,
+                None => self.has_sent_other_key(live, &changed),
+            }
         };
 
         let mut end = 0;
@@ -206,33 +218,29 @@ impl KeyMaker<'_> {
         let positions = self
             .context
             .until_timeout(draws)
-            .filter(|draw| !is_echoed_nonce(&self.recording.random[draw.clone()], live))
-            .filter(|draw| changes_key(draw.clone()))
+            .filter(has_effect)
             .flatten();
         let used = self
             .context
             .until_timeout(positions)
-            .filter(|position| changes_key(*position..position + 1))
+            .filter(changes_key)
             .take(MINIMUM_RANDOM_BYTES)
             .count();
         Some(used)
     }
-}
 
-/// Whether a response repeats random bytes that are not in the key. A provider may reject the response
-/// once they change, which says nothing about its key.
-fn is_echoed_nonce(draw: &[u8], live: &Observed) -> bool {
-    let is_echoed = live
-        .responses
-        .iter()
-        .any(|response| contains_whole(&String::from_utf8_lossy(response.body()), draw));
-    let is_in_key = || {
-        parts(live)
-            .concat()
-            .windows(draw.len())
-            .any(|window| window == draw)
-    };
-    draw.len() >= MINIMUM_LENGTH && is_echoed && !is_in_key()
+    /// Whether a replay that gave no key had made another one than the `live` call. The provider may
+    /// instead have rejected a response that does not fit its nonce, such as a signed one.
+    fn has_sent_other_key(&self, live: &Observed, rejected: &Observed) -> bool {
+        let parts = parts(live);
+        self.own.iter().map(|own| &parts[*own]).any(|part| {
+            // If the key is sent in an unknown encoding, the rejection is the only sign.
+            first_request_with(live, part).is_none_or(|position| {
+                let request = rejected.requests.get(position);
+                request.is_some_and(|request| !contains_whole(request, part))
+            })
+        })
+    }
 }
 
 fn repeats(keys: &[Vec<u8>]) -> Option<Finding> {

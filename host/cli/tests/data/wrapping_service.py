@@ -1,7 +1,8 @@
 """A key service with a login, whose master keys "state" and "plans" are at version 2.
 
 Usage: wrapping_service.py PORT. A ciphertext is bound to its master key, version and context.
-If a request has a nonce, it must be new, and the response repeats it.
+If a request has a nonce, it must be new, and the response repeats it. The response also repeats
+an ID, and has a challenge in reverse.
 """
 
 import base64
@@ -56,13 +57,22 @@ def echo_nonce(request: dict[str, Any]) -> dict[str, Any]:
     return {"nonce": request["nonce"]}
 
 
+def identify(request: dict[str, Any]) -> dict[str, Any]:
+    fields = {}
+    if "id" in request:
+        fields["id"] = request["id"]
+    if "challenge" in request:
+        fields["proof"] = request["challenge"][::-1]
+    return fields
+
+
 class Handler(BaseHTTPRequestHandler):
     wbufsize = -1
 
     def do_POST(self) -> None:
         request = json.loads(self.rfile.read(int(self.headers["content-length"])))
         try:
-            self.reply(200, self.perform(request) | echo_nonce(request))
+            self.reply(200, self.perform(request) | echo_nonce(request) | identify(request))
         except ValueError:
             self.reply(400, {})
 
@@ -71,6 +81,8 @@ class Handler(BaseHTTPRequestHandler):
             return {"session": SESSION}
         if self.headers["x-token"] != SESSION:
             raise ValueError
+        if self.path == "/generate":
+            return {"plaintext": list(os.urandom(32))}
         return wrap(request, NEWEST) if self.path == "/wrap" else unwrap(request)
 
     def reply(self, status: int, fields: dict[str, Any]) -> None:
