@@ -207,6 +207,8 @@ pub enum UnitError {
     StateList(Message),
     /// The command would write a local state with `-lock=false`.
     UnlockedWrite,
+    /// `tofu` would apply a Terragrunt unit's directory, which lacks the unit's source.
+    MissingSource,
     /// An option makes `tofu state` write a state without encryption.
     #[non_exhaustive]
     PlaintextStateFile {
@@ -243,6 +245,7 @@ impl UnitError {
             | Self::DifferentInputs(_)
             | Self::StateList(_)
             | Self::UnlockedWrite
+            | Self::MissingSource
             | Self::UnknownUnit(_)
             | Self::JsonConfiguration(_)
             | Self::CopiedConfiguration(_)
@@ -456,6 +459,10 @@ impl Explain for UnitError {
                 help = "move the state to another backend"
             ),
             Self::DifferentInputs(message) | Self::StateList(message) => message.clone(),
+            Self::MissingSource => message!(
+                "tofu cannot see the source of this Terragrunt unit, so it would destroy every resource",
+                help = "run `terragrunt` in place of `tofu`"
+            ),
             Self::UnlockedWrite => message!(
                 "with -lock=false, tofu could change resources and not save the local state",
                 help = "remove -lock=false"

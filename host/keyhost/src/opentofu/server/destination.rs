@@ -2,8 +2,12 @@
 //!
 //! - A local state needs its lock. Without it, `tofu` decrypts the state again before it saves, and
 //!   silently drops its changes if that fails, as it does after a `rekey` or without the agent.
+//! - A Terragrunt unit needs its source. `tofu` refuses to apply in a directory without module files,
+//!   but it takes the guard for one, and would destroy every resource.
 //! - With a team key, the location must be in the key file's [list](StateList). keyhost adds the
 //!   line, except in an automated run, which nobody would commit.
+
+use std::path::Path;
 
 use keyhost_secrets::message::{Explain, Message, message};
 
@@ -20,11 +24,13 @@ use crate::opentofu::state_resolution::resolver::Unit;
 use crate::opentofu::state_resolution::state_list::{
     Conflicts, Destination, Record, StateList, refused,
 };
+use crate::opentofu::state_resolution::tree::Listing;
 use crate::opentofu::state_resolution::unreadable::Unreadable;
 use crate::paths::{absolute, module_name, shown};
 
 /// Whether the command can fail [`check_access`] or [`list_location`], whatever its backend.
-pub(super) fn needs_check(providers: &KeyProviders<'_>, command: &CommandLine) -> bool {
+pub(super) fn needs_check(providers: &KeyProviders<'_>, caller: &Caller) -> bool {
+    let command = &caller.command;
     let may_store = match command.words()[..] {
         [] => false,
         ["init", ..] => true,
@@ -32,14 +38,28 @@ pub(super) fn needs_check(providers: &KeyProviders<'_>, command: &CommandLine) -
     };
     let has_list =
         || file_of_states(providers).is_some_and(|file| StateList::path_of(&file).exists());
-    may_store && (command.writes_without_lock() || command.words().len() > 1 || has_list())
+    may_store
+        && (command.writes_without_lock()
+            || command.words().len() > 1
+            || lacks_source(caller.directory(), command)
+            || has_list())
 }
 
-/// Refuses a write without the lock of a local state, and a saved plan that keyhost cannot read.
+/// Whether the command would apply a Terragrunt unit's own directory as an empty module.
+fn lacks_source(directory: &Path, command: &CommandLine) -> bool {
+    matches!(command.words()[..], ["apply" | "plan"])
+        && command.flag("destroy") != Some(true)
+        && Listing::read(directory).is_ok_and(|listing| listing.is_unit() && !listing.is_module())
+}
+
+/// Refuses a write without the lock of a local state or the source of a unit, and a saved plan that keyhost cannot read.
 pub(super) fn check_access(unit: &Unit, command: &CommandLine) -> Result<()> {
     let site = &unit.site;
     if site.backend.is_local() && writes(unit, command) && command.writes_without_lock() {
         return Err(UnitError::UnlockedWrite.into());
+    }
+    if writes(unit, command) && lacks_source(&site.working, command) {
+        return Err(UnitError::MissingSource.into());
     }
 
     // The plan's metadata says which location and key it is for.

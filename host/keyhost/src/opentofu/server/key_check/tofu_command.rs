@@ -340,7 +340,7 @@ impl KeyProviders<'_> {
 
         // These stand for `destination`, `plan_location::mismatch` and the check of a leftover
         // `TF_ENCRYPTION`, in that order.
-        let needs_location = destination::needs_check(self, &caller.command)
+        let needs_location = destination::needs_check(self, caller)
             || LocationRecord::of_plan(caller).is_some()
             || overridden::check(self).is_err();
         doubts.is_empty() && !is_outdated && !needs_location
