@@ -134,6 +134,8 @@ class Repository:
         self.write_files()
         self.run_correctly("git init --quiet --template= $ROOT")
         if member := self.row.provider.member:
+            # Only a developer's write adds its location to the key's list.
+            self.environment = {**self.environment, "CI": "false"}
             for name in ENVIRONMENTS:
                 self.write_configuration("team.hcl", f'"{name}"')
                 self.run_correctly(f"cd $ROOT; keyhost --config team.hcl team init {member} --recovery $ROWS/safe.pub")

@@ -86,8 +86,13 @@ impl StateList {
         })
     }
 
+    /// Keeps an existing list, whose states may still have the key file that a new one replaces.
     pub(crate) fn create(key_file: &Path) -> Result<()> {
         let path = Self::path_of(key_file);
+        if path.exists() {
+            return Ok(());
+        }
+
         let written = File::create_new(&path).and_then(|mut new| new.write_all(HEADER.as_bytes()));
         written.map_err(|error| unwritable(&path, &error))
     }
