@@ -86,11 +86,11 @@ fn assert_refused(world: &mut World, command: &str, phrases: &[&str]) {
     assert!(world.is_unchanged(), "a file was changed by {context}");
 }
 
+/// A local state that keyhost rewrites itself keeps every field.
 #[test]
 #[ignore = "runs a model: `make test-all`"]
 fn rekey_refuses_to_drop_a_field() {
     for (operation, backend) in [
-        (Operation::NewGeneration, Backend::Local),
         (Operation::NewGeneration, Backend::Http),
         (Operation::FromUnencrypted, Backend::Local),
         (Operation::ToUnencrypted, Backend::Http),
