@@ -414,10 +414,11 @@ impl Undecryptable<'_> {
         let module = self.resolved.unit.site.source();
         let own = self.session.identity().parent()?;
         // `--migrate-from parent` tries the key files above the configuration, and those that
-        // another workspace or variable selects beside it.
+        // another workspace or variable selects beside it. A method that got a key has tried its own.
+        let has_tried_key = self.errors().any(|error| matches!(error, Error::Method(_)));
         let is_selected = |directory: &Path| {
             if directory == own {
-                return self.has_fixed_key_file();
+                return self.has_fixed_key_file() && !has_tried_key;
             }
             directory.starts_with(own) || !module.starts_with(directory)
         };
