@@ -153,7 +153,7 @@ class Mistake(NamedTuple):
 ONE_VAR_FILE = 'states {\nmodule "app" { var_files = ["env/dev.tfvars"] }\n}\n'
 COMMIT_ALL = "git add --all; git -c user.name=test -c user.email=test@example.com commit --quiet -m Update"
 OLD_BRANCH = (
-    f"cd $ROOT; {COMMIT_ALL}; keyhost --config team.hcl team remove --revoked safe; {COMMIT_ALL}; "
+    f"cd $ROOT; {COMMIT_ALL}; keyhost --config team.hcl team remove --revoked --allow-no-recovery safe; {COMMIT_ALL}; "
     "git update-ref refs/remotes/origin/main HEAD; git reset --quiet --hard HEAD~"
 )
 DECRYPT = "cp $ROOT/plain.json {state}"
