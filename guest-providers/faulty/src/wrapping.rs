@@ -23,8 +23,15 @@ pub trait Deviation: 'static {
     /// for a signature.
     const SENDS_CHALLENGE: bool = false;
 
+    /// The length of a challenge, in bytes.
+    const CHALLENGE_LENGTH: u32 = 16;
+
     /// Whether the service makes the data key.
     const SERVICE_MAKES_KEY: bool = false;
+
+    /// Whether the data key is sent with its bits inverted, which stands for an encoding that the
+    /// suite does not know.
+    const INVERTS_KEY: bool = false;
 
     /// How often a request is repeated after status 429.
     const RETRIES: u32 = 0;
@@ -141,6 +148,9 @@ impl<D: Deviation> KeyProvider for Client<D> {
         let Login { session } = post::<D, _>(&block, "login", &token, &json!({}))?;
         let body = json!({ "key_name": block.key_name, "context": block.context });
 
+        let mask = if D::INVERTS_KEY { 0xff } else { 0 };
+        let encode = |key: &[u8]| Vec::from_iter(key.iter().map(|byte| byte ^ mask));
+
         let unwrap = |stored: &Metadata| {
             let mut body = body.clone();
             body["version"] = stored.version.into();
@@ -150,7 +160,7 @@ impl<D: Deviation> KeyProvider for Client<D> {
             }
             D::unwrap(&mut body, stored);
             post::<D, _>(&block, "unwrap", session.as_bytes(), &body)
-                .map(|Unwrapped { plaintext }| plaintext.to_vec())
+                .map(|Unwrapped { plaintext }| encode(&plaintext))
         };
 
         let (key, metadata) = match stored {
@@ -165,7 +175,7 @@ impl<D: Deviation> KeyProvider for Client<D> {
                 };
 
                 let mut body = body.clone();
-                body["plaintext"] = key.clone().into();
+                body["plaintext"] = encode(&key).into();
                 for (name, value) in &block.others {
                     body[name] = value.clone();
                 }
@@ -185,6 +195,15 @@ impl<D: Deviation> KeyProvider for Client<D> {
     }
 }
 
+/// Copies the data key of a wrap request as `strncpy` does, which stops at a zero byte.
+pub fn cut_at_zero(body: &mut Value) {
+    let bytes = body["plaintext"].as_array_mut().expect("a list");
+    let length = bytes.len();
+    let end = bytes.iter().position(|byte| *byte == 0);
+    bytes.truncate(end.unwrap_or(length));
+    bytes.resize(length, 0.into());
+}
+
 fn post<D: Deviation, T: DeserializeOwned>(
     block: &Block,
     verb: &str,
@@ -196,7 +215,7 @@ fn post<D: Deviation, T: DeserializeOwned>(
         body["nonce"] = nonce(16).into();
     }
     if D::SENDS_CHALLENGE {
-        body["challenge"] = nonce(16).into();
+        body["challenge"] = nonce(D::CHALLENGE_LENGTH).into();
     }
     if let Some(id) = D::request_id() {
         body["id"] = id;

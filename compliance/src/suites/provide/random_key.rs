@@ -11,12 +11,15 @@
 //!
 //! A provider may unwrap its new key again to verify it, and then rejects the recorded responses for
 //! any other key. Its keys are sampled with the service, and a byte counts if changing it takes the
-//! key out of the request that had it. The service cannot be asked instead, because it may refuse a nonce that it has seen.
+//! key out of the request that had it. If no request shows the key, a rejection may also come from a
+//! request ID that the service transforms, as by signing it. So the service is first asked which of
+//! the random bytes give the same key again.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 
 use keyhost::lone_component::DerivedKeys;
+use keyhost_secrets::crypto::random;
 use rayon::prelude::*;
 
 use super::finding;
@@ -215,25 +218,54 @@ impl KeyMaker<'_> {
             end += draw.len();
             end - draw.len()..end
         });
-        let positions = self
-            .context
-            .until_timeout(draws)
-            .filter(has_effect)
-            .flatten();
+        let mut draws = Vec::from_iter(self.context.until_timeout(draws).filter(has_effect));
+        let is_unseen = |part: &Vec<u8>| first_request_with(live, part).is_none();
+        if !self.can_replay && self.own_parts(live).iter().any(is_unseen) {
+            draws = self.key_draws(&draws, live);
+        }
+
         let used = self
             .context
-            .until_timeout(positions)
+            .until_timeout(draws.into_iter().flatten())
             .filter(changes_key)
             .take(MINIMUM_RANDOM_BYTES)
             .count();
         Some(used)
     }
 
+    /// Those of the `draws` that the key is made from. There are none if the service makes it.
+    fn key_draws(&self, draws: &[Range<usize>], live: &Observed) -> Vec<Range<usize>> {
+        let key = self.own_bytes(live);
+        // All other bytes are new, because a service may refuse a nonce that it has seen.
+        let gives_key = |kept: &[Range<usize>]| {
+            let recorded = &self.recording.random;
+            random::bytes(recorded.len()).is_ok_and(|mut random| {
+                for position in kept.iter().cloned().flatten() {
+                    random[position] = recorded[position];
+                }
+                let recording = Recording {
+                    random,
+                    ..self.recording.clone()
+                };
+                self.own_bytes(&recording.repeat_with_service(self.context)) == key
+            })
+        };
+
+        // A key comes from consecutive draws, and usually from one.
+        let runs = (1..=draws.len()).flat_map(|length| draws.windows(length));
+        let run = self.context.until_timeout(runs).find(|run| gives_key(run));
+        run.unwrap_or_default().to_vec()
+    }
+
+    fn own_parts(&self, observed: &Observed) -> Vec<Vec<u8>> {
+        let parts = parts(observed);
+        self.own.iter().map(|own| parts[*own].clone()).collect()
+    }
+
     /// Whether a replay that gave no key had made another one than the `live` call. The provider may
     /// instead have rejected a response that does not fit its nonce, such as a signed one.
     fn has_sent_other_key(&self, live: &Observed, rejected: &Observed) -> bool {
-        let parts = parts(live);
-        self.own.iter().map(|own| &parts[*own]).any(|part| {
+        self.own_parts(live).iter().any(|part| {
             // If the key is sent in an unknown encoding, the rejection is the only sign.
             first_request_with(live, part).is_none_or(|position| {
                 let request = rejected.requests.get(position);
