@@ -12,6 +12,7 @@
 //!   checkout that has the commit has deleted the file on purpose.
 //! - The key file's list of states, without which a write would not record its location.
 //! - The removal of an `age` recipient or a recovery key from its [list](key_lists).
+//! - A change of the configuration to [another key](other_key).
 //!
 //! A comparison that fails is a refusal too. If no default branch has the key file, this user's
 //! [copies](super::copies) of it can still show that the checkout's generation is retired.
@@ -19,6 +20,7 @@
 //! The other versions are not authenticated, so they can stop a write, but never supply a key.
 
 mod key_lists;
+mod other_key;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
@@ -48,6 +50,7 @@ use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::readers::Readers;
 use key_lists::KeyList;
+use other_key::OwnConfig;
 
 /// The outcome of a comparison. An error is the complete refusal.
 type Compared<T = ()> = std::result::Result<T, Message>;
@@ -59,12 +62,7 @@ pub(crate) fn outdated(
     addresses: &[Address],
     module: &Path,
 ) -> Option<Message> {
-    let key_files: Vec<_> = addresses
-        .iter()
-        .filter_map(|address| OwnKeyFile::of(providers, address))
-        .collect();
-    let lists = KeyList::all(providers, addresses);
-    compare(&key_files, &lists, &nearer_paths(providers, module)).err()
+    compare(providers, addresses, &nearer_paths(providers, module)).err()
 }
 
 /// What a command has found out about the default branches, so that Git runs once for many states.
@@ -104,16 +102,15 @@ pub(crate) fn nearer_file(providers: &KeyProviders<'_>, module: &Path) -> Option
     })
 }
 
-/// The rest of [`outdated`], for keyhost's own commands: the key file or list behind `address`.
+/// The rest of [`outdated`], for keyhost's own commands: the files behind `address`.
 pub(crate) fn outdated_key_file(
     providers: &KeyProviders<'_>,
     address: &Address,
 ) -> Option<Message> {
     let mut results = providers.teams.comparisons.key_files.lock();
-    let result = results.entry(address.clone()).or_insert_with(|| {
-        let lists = KeyList::all(providers, slice::from_ref(address));
-        compare(OwnKeyFile::of(providers, address).as_slice(), &lists, &[])
-    });
+    let result = results
+        .entry(address.clone())
+        .or_insert_with(|| compare(providers, slice::from_ref(address), &[]));
     result.clone().err()
 }
 
@@ -152,12 +149,21 @@ pub(crate) fn check_dropped_readers(
     }
 }
 
-/// In the usual case, this starts three Git processes: for the branch, its files and the key file.
-fn compare(key_files: &[OwnKeyFile], lists: &[KeyList], nearer: &[PathBuf]) -> Compared {
+/// In the usual case, this starts four Git processes: for the branch, its files, the key file and
+/// the configuration.
+fn compare(providers: &KeyProviders<'_>, addresses: &[Address], nearer: &[PathBuf]) -> Compared {
+    let key_files: Vec<_> = addresses
+        .iter()
+        .filter_map(|address| OwnKeyFile::of(providers, address))
+        .collect();
+    let lists = KeyList::all(providers, addresses);
+    let config = OwnConfig::of(providers.config, addresses);
+
     let own_paths = key_files
         .iter()
         .flat_map(|own| [&own.path, &own.states])
-        .chain(lists.iter().map(|list| &list.path));
+        .chain(lists.iter().map(|list| &list.path))
+        .chain(config.iter().map(|config| &config.path));
     let paths: Vec<&Path> = own_paths.chain(nearer).map(PathBuf::as_path).collect();
 
     let mut published: Vec<PathBuf> = Vec::new();
@@ -169,13 +175,18 @@ fn compare(key_files: &[OwnKeyFile], lists: &[KeyList], nearer: &[PathBuf]) -> C
                 own.require_list_of_states(&branch)?;
             }
         }
-        for list in lists {
+        for list in &lists {
             if let Some(entry) = entries.iter().find(|entry| entry.path == list.path) {
                 list.compare(&branch, entry)?;
             }
         }
         for entry in entries.iter().filter(|entry| nearer.contains(&entry.path)) {
             check_nearer_file(&branch, entry)?;
+        }
+        if let Some(config) = &config
+            && let Some(entry) = entries.iter().find(|entry| entry.path == config.path)
+        {
+            config.compare(&branch, entry)?;
         }
         published.extend(entries.into_iter().map(|entry| entry.path));
     }

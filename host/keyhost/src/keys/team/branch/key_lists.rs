@@ -16,7 +16,7 @@ use crate::git::default_branch::{DefaultBranch, Entry};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::selection::plain_value;
 
-const MAXIMUM_SIZE: usize = 16 << 20;
+pub(super) const MAXIMUM_SIZE: usize = 16 << 20;
 
 /// A file, and the public keys in it that new data is encrypted to.
 pub(super) struct KeyList {
