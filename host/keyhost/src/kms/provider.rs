@@ -367,7 +367,11 @@ impl KeyProvider for KmsProvider {
     }
 
     fn has_refused_credentials(&self) -> bool {
-        self.has_refused.load(Ordering::Relaxed)
+        let is_login_refused = matches!(
+            &self.transport.credentials,
+            Credentials::Renewable(Source::Login(login), _) if login.is_refused()
+        );
+        is_login_refused || self.has_refused.load(Ordering::Relaxed)
     }
 
     fn may_prompt(&self) -> bool {
