@@ -51,6 +51,8 @@ pub(super) fn start_quickly(command: &mut Command) {
     }
 }
 
+const LOG_LEVELS: [&str; 7] = ["TRACE", "DEBUG", "INFO", "WARN", "ERROR", "OFF", "JSON"];
+
 fn unattended(program: &OsStr, environment: &Environment, directory: &Path) -> Command {
     let mut command = Command::new(program);
     command
@@ -59,9 +61,13 @@ fn unattended(program: &OsStr, environment: &Environment, directory: &Path) -> C
         .envs(environment.iter())
         .env("TF_INPUT", "0");
 
-    // Without a log file, `tofu` logs to standard error, where the log would hide the diagnostics.
-    if environment.get("TF_LOG_PATH").is_none() {
-        command.env_remove("TF_LOG").env_remove("TF_LOG_CORE");
+    // `tofu` logs to standard error if it has no log file, and complains there about an unknown
+    // level. Either would hide the diagnostics.
+    for name in ["TF_LOG", "TF_LOG_CORE"] {
+        let level = environment.value(name).unwrap_or_default().to_uppercase();
+        if environment.get("TF_LOG_PATH").is_none() || !LOG_LEVELS.contains(&level.as_str()) {
+            command.env_remove(name);
+        }
     }
     command
 }
