@@ -229,6 +229,10 @@ pub enum EnvelopeError {
     Utf16,
     /// git-crypt has encrypted the file, and the checkout is not unlocked.
     GitCrypt,
+    /// sops has encrypted the file.
+    Sops,
+    /// The file is the output of `tofu show -json`, which is never encrypted.
+    ShownAsJson,
 }
 
 impl Explain for EnvelopeError {
@@ -266,6 +270,14 @@ impl Explain for EnvelopeError {
             Self::GitCrypt => message!(
                 "git-crypt has locked the file",
                 help = "run `git-crypt unlock`"
+            ),
+            Self::Sops => message!(
+                "sops has encrypted the file, and tofu cannot read it",
+                help = "decrypt it with `sops decrypt`"
+            ),
+            Self::ShownAsJson => message!(
+                "the file is the unencrypted output of `tofu show -json` or Terragrunt's --json-out-dir",
+                help = "delete it, or keep it as secret as the state"
             ),
         }
     }

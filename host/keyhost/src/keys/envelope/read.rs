@@ -38,7 +38,7 @@ pub(super) fn contents(
         return Ok((Contents::Plain(Kind::Plan, plan), None));
     }
 
-    let parsed = parse(&bytes)?;
+    let parsed = parse(&bytes).map_err(|error| other_format(&bytes).unwrap_or(error))?;
     let bytes = std::mem::take(&mut *bytes);
     match parsed {
         Parsed::State(identity) => Ok((
@@ -58,6 +58,15 @@ pub(super) fn contents(
             Ok((Contents::Encrypted(envelope), None))
         }
     }
+}
+
+/// Names a file that users mistake for a state, and that is not damaged.
+fn other_format(bytes: &[u8]) -> Option<EnvelopeError> {
+    let has = |text: &str| memchr::memmem::find(bytes, text.as_bytes()).is_some();
+    if has("\"sops\":") && has("ENC[AES256_GCM,") {
+        return Some(EnvelopeError::Sops);
+    }
+    has("\"format_version\":").then_some(EnvelopeError::ShownAsJson)
 }
 
 /// Rejects a file that is empty, has a byte order mark, is UTF-16 or is locked by git-crypt.
