@@ -8,7 +8,8 @@
 //! takes a run of `tofu`, so it is read only with some evidence that the command used its module.
 //!
 //! `exec` fails for such a state in any module that a configuration covers, and also if it cannot
-//! examine one that the command may have written.
+//! examine one that the command may have written. If the command requested no key, that includes
+//! any directory that the search leaves out.
 
 use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
@@ -141,9 +142,21 @@ impl Check {
         };
         let deadline = Instant::now() + timeout;
 
+        let (modules, omissions) = self.modules(agent);
         let mut problems = Vec::new();
+        for omission in omissions {
+            if self.may_write && !agent.was_used() && !declares_leases(agent) {
+                problems.push(failure(message!(
+                    "the command requested no key, and keyhost cannot check what it wrote",
+                    cause = omission
+                )));
+            } else {
+                agent.warn(&omission);
+            }
+        }
+
         let mut unencrypted = BTreeSet::new();
-        for directory in self.modules(agent) {
+        for directory in modules {
             let data = self.data_directory(agent, &directory);
             let backend =
                 Backend::saved(&directory, &data).unwrap_or_else(|| Backend::implicit(&directory));
@@ -276,17 +289,14 @@ impl Check {
             .filter(|state| self.is_new(state))
     }
 
-    /// The directories in which the command may have bypassed keyhost.
-    fn modules(&self, agent: &Agent) -> Vec<PathBuf> {
-        if self.invocation.is_test() {
-            return vec![canonical(&self.invocation.directory)];
-        }
-        if self.invocation.is_tofu() {
+    /// The directories in which the command may have bypassed keyhost, and what the search for them
+    /// has left out.
+    fn modules(&self, agent: &Agent) -> (Vec<PathBuf>, Vec<Message>) {
+        if self.invocation.is_test() || self.invocation.is_tofu() {
             // `tofu` works in one module. If it has called the agent, it has got `TF_ENCRYPTION`.
-            if agent.was_used() {
-                return Vec::new();
-            }
-            return vec![canonical(&self.invocation.directory)];
+            let is_suspect = self.invocation.is_test() || !agent.was_used();
+            let module = is_suspect.then(|| canonical(&self.invocation.directory));
+            return (Vec::from_iter(module), Vec::new());
         }
 
         let lookup = &agent.resolver.lookup;
@@ -299,10 +309,9 @@ impl Check {
             .map(|top| Tree::read(&canonical(top)));
 
         let mut modules = Vec::new();
+        let mut omissions = Vec::new();
         for tree in [repository, hidden].into_iter().chain(downloads) {
-            if let Some(warning) = lookup.omissions(&tree) {
-                agent.warn(&warning);
-            }
+            omissions.extend(lookup.omissions(&tree));
             let listings = tree.listings.into_iter().filter(Listing::is_module);
             modules.extend(listings.map(|listing| listing.path));
         }
@@ -310,7 +319,7 @@ impl Check {
         // The download directory may be in the repository.
         modules.sort();
         modules.dedup();
-        modules
+        (modules, omissions)
     }
 
     /// Whether the command used the module, and left it with a state that should be encrypted.
