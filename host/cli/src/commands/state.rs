@@ -112,7 +112,9 @@ fn encrypt(global: &Global, command: &StateEncrypt) -> anyhow::Result<()> {
         };
 
         let (encryption, kind) = target?;
-        let sealed = encryption.seal_with_identity(plaintext, kind, identity)?;
+        let replaced = destination.output.as_deref().and_then(encrypted_file);
+        let readers = replaced.as_ref().map(readers);
+        let sealed = encryption.seal_over(replaced, plaintext, kind, identity)?;
         // OpenTofu allows `unencrypted` as the primary method, but here it is an error, because the
         // user explicitly asked for encryption.
         if matches!(sealed, Sealed::Unencrypted(_)) {
@@ -124,7 +126,7 @@ fn encrypt(global: &Global, command: &StateEncrypt) -> anyhow::Result<()> {
 
         let outcome = Outcome {
             changed: true,
-            readers: destination.output.as_deref().and_then(readers_of_file),
+            readers,
             ..Outcome::default()
         };
         Ok((sealed, outcome))
@@ -197,13 +199,11 @@ fn check_rotation(global: &Global, files: &StateFiles) -> anyhow::Result<()> {
     })
 }
 
-/// The readers of a regular file, if it is encrypted.
-fn readers_of_file(path: &Path) -> Option<Readers> {
+/// The contents of a regular file, if it is encrypted.
+fn encrypted_file(path: &Path) -> Option<Contents> {
     let bytes = path.is_file().then(|| files::read(path))?.ok()?;
-    match Contents::of(bytes).ok()? {
-        Contents::Encrypted(envelope) => Some(Readers::of_envelope(&envelope)),
-        Contents::Plain(..) => None,
-    }
+    let contents = Contents::of(bytes).ok()?;
+    matches!(contents, Contents::Encrypted(_)).then_some(contents)
 }
 
 fn readers(contents: &Contents) -> Readers {

@@ -124,14 +124,15 @@ impl<'a> StateEncryption<'a> {
 
     /// Encrypts a state or plan with a new key.
     pub fn seal(&self, plaintext: Secret, kind: Kind) -> Result<Sealed> {
-        self.seal_with_identity(plaintext, kind, None)
+        self.seal_over(None, plaintext, kind, None)
     }
 
-    /// Like [`StateEncryption::seal`], with the state's serial and lineage already parsed by
-    /// [`Contents::with_identity`].
+    /// Like [`StateEncryption::seal`], for a file that may have `replaced` in it. The state's serial
+    /// and lineage are already parsed by [`Contents::with_identity`].
     #[doc(hidden)]
-    pub fn seal_with_identity(
+    pub fn seal_over(
         &self,
+        replaced: Option<Contents>,
         plaintext: Secret,
         kind: Kind,
         identity: Option<Identity>,
@@ -141,7 +142,13 @@ impl<'a> StateEncryption<'a> {
             ..Source::default()
         };
         let new_key = self.new_key()?;
-        self.refuse_odd_passphrase()?;
+        if let Err(refusal) = self.refuse_odd_passphrase() {
+            let opened = replaced.and_then(|contents| self.open(contents, kind).ok());
+            let has_key = opened.is_some_and(|opened| !opened.by_fallback);
+            if !has_key || self.providers.has_recovery_identity() {
+                return Err(refusal);
+            }
+        }
         self.seal_with_key(plaintext, kind, new_key, source)
     }
 
