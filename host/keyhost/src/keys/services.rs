@@ -8,7 +8,6 @@ use std::sync::Arc;
 use keyhost_config::Config;
 use keyhost_config::decode::Decoded;
 use keyhost_config::reference::Address;
-use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
 use keyhost_storage::{SealedStorage, Storage};
@@ -48,32 +47,8 @@ impl<'a> Services<'a> {
         self.sealed()
     }
 
-    /// Returns a key provider's stable key, which is the same on every call with this store. Says so
-    /// when it creates one, because users expect the same values on every machine.
+    /// Returns a key provider's stable key, which is the same on every call with this store.
     pub(crate) fn key(&self, address: &Address) -> Result<Secret> {
-        let (key, is_new) = self.stable_key(address)?;
-
-        // A provider such as `static` would give any other store the same key.
-        let is_constant = || {
-            self.providers
-                .new_key(address)
-                .is_ok_and(|another| another.keys.encryption_key == key)
-        };
-        if is_new && !is_constant() {
-            // `doctor` prints this too, and creates the key only in a copy of the store.
-            let message = message!(
-                "the store has no key from this provider yet, so its first use creates a new one",
-                cause = "values that are derived from it differ from those of any other store, such as a fresh runner's",
-                help = "if they must be the same everywhere, share one store, as with `storage \"redis\"`"
-            );
-            let log = &self.providers.blocks.components.log;
-            log.warn(&address.to_string(), &message.to_string());
-        }
-
-        Ok(key)
-    }
-
-    fn stable_key(&self, address: &Address) -> Result<(Secret, bool)> {
         self.providers.blocks.refuse_team(address)?;
         if self.providers.blocks.registered(address).is_none() {
             self.config().component(address)?;
@@ -108,14 +83,7 @@ impl<'a> Services<'a> {
 
         let mut graph = DerivationGraph::default();
         let keys = reader.read(&decoded, &mut graph, |provider, graph| {
-            // The values of a component with storage belong to this store anyway.
-            let key = if component.grants().storage {
-                let (key, _) = self.stable_key(provider)?;
-                key
-            } else {
-                self.key(provider)?
-            };
-            Ok(graph.add_key(key, provider.to_string()))
+            Ok(graph.add_key(self.key(provider)?, provider.to_string()))
         })?;
 
         let configured = Configured {
@@ -143,8 +111,6 @@ struct KeyRecord {
     digest: String,
 }
 
-/// Returns the key, and whether this call created it.
-///
 /// A key provider generates a new key on every call, but can recover an earlier one from its
 /// metadata. The host therefore stores the first key's metadata, along with the key's digest to
 /// detect a changed passphrase.
@@ -152,7 +118,7 @@ fn stable_key(
     providers: &KeyProviders<'_>,
     storage: &SealedStorage,
     address: &Address,
-) -> Result<(Secret, bool)> {
+) -> Result<Secret> {
     let bucket = storage.bucket(BUCKET);
     let name = address.to_string();
 
@@ -166,7 +132,7 @@ fn stable_key(
         };
         let new = serde_json::to_vec(&new).map_err(|_| Error::DamagedStorage)?;
         if bucket.set_if_absent(&name, &new)? {
-            return Ok((key, true));
+            return Ok(key);
         }
         // Another process won the race, so use its key.
         record = bucket.get(&name)?;
@@ -181,5 +147,5 @@ fn stable_key(
             address: address.clone(),
         });
     }
-    Ok((key, false))
+    Ok(key)
 }
