@@ -65,6 +65,9 @@ pub(crate) fn start(Cli { global, command }: &Cli) {
     match command {
         Command::Team(team) => {
             advice.options.key = team.key.as_ref().map(ToString::to_string);
+            if let Some(file) = team.key_file().filter(|_| advice.global.config.is_none()) {
+                advice = advice.enter(crate::files::parent(file));
+            }
             if let TeamCommand::Retire(retire) = &team.command {
                 advice.options.directories.clone_from(&retire.directories);
             }

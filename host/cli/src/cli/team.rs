@@ -1,6 +1,6 @@
 //! Arguments of `keyhost team`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use clap_complete::ArgValueCompleter;
@@ -26,6 +26,16 @@ pub(crate) struct Team {
     pub(crate) key: Option<Address>,
     #[command(subcommand)]
     pub(crate) command: TeamCommand,
+}
+
+impl Team {
+    /// The `--key-file` of `team add`.
+    pub(crate) fn key_file(&self) -> Option<&Path> {
+        match &self.command {
+            TeamCommand::Add(add) => add.key_file.as_deref(),
+            _ => None,
+        }
+    }
 }
 
 #[derive(Subcommand)]
@@ -109,6 +119,9 @@ pub(crate) struct TeamAdd {
     /// or else the key's comment]
     #[arg(long)]
     pub(crate) name: Option<String>,
+    /// The key file to change [default: that of the working directory]
+    #[arg(long, value_name = "FILE")]
+    pub(crate) key_file: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) classical: Classical,
 }

@@ -15,11 +15,12 @@ mod setup;
 
 use std::path::Path;
 
+use anyhow::ensure;
 use keyhost::KeyProviders;
 use keyhost::team::{Access, KeySummary, MAXIMUM_SIZE, Outcome, Retirement, Summary, TeamKey, Who};
 use keyhost_config::Config;
 use keyhost_config::lookup::relative;
-use keyhost_secrets::message::{Message, message, shell_word};
+use keyhost_secrets::message::{message, shell_word};
 use zeroize::Zeroizing;
 
 use crate::advice::{self, Advice};
@@ -45,7 +46,11 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
         return Err(UsageError::new(message).into());
     }
 
-    let global = &global.searching(search_for(team.key.as_ref()));
+    let mut global = global.searching(search_for(team.key.as_ref()));
+    if let Some(file) = team.key_file() {
+        global.found_config = Some(global.find_config(files::parent(file))?);
+    }
+    let global = &global;
     let edit = |change: &dyn Fn(&TeamKey<'_>) -> keyhost::Result<Outcome>| {
         with_key(global, team, |key| report(global, key, &change(key)?, ""))
     };
@@ -90,6 +95,18 @@ fn with_key(
     let config = global.load_config_without_state()?;
     let providers = providers(global, &config);
     let key = TeamKey::find(&providers, team.key.as_ref())?;
+    if let Some(file) = team.key_file() {
+        ensure!(
+            files::is_same_file(file, key.path()),
+            message!(
+                "{} selects {}, not {}",
+                files::shown(&global.config_path()),
+                files::shown(key.path()),
+                files::shown(file),
+                help = "check the path; if a variable, a workspace or another block selects that file, set it too, or pass --key"
+            )
+        );
+    }
 
     // Other configurations in the repository may use the same key file. A change of its members is
     // checked against them too, and names them. These three commands change no members.
@@ -124,11 +141,15 @@ fn remove(
 ) -> anyhow::Result<()> {
     let outcome = key.remove(names, &|shared| confirm(revoked, shared))?;
     report(global, key, &outcome, COPIED_KEYS)?;
-    suggest_check(global, names)?;
-    for warning in key.removed_but_listed_elsewhere() {
-        stderr::warning(&Message::new(warning));
+
+    let elsewhere = key.removed_but_listed_elsewhere();
+    if !elsewhere.is_empty() {
+        files::print(format!(
+            "If they leave these teams too, remove them there in the same way:\n  {}\n",
+            elsewhere.join("\n  ")
+        ))?;
     }
-    Ok(())
+    suggest_check(global, names)
 }
 
 /// Another version of the key file.

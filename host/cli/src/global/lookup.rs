@@ -41,7 +41,7 @@ impl Global {
     }
 
     /// The path of the configuration for `directory`.
-    pub(super) fn find_config(&self, directory: &Path) -> keyhost::Result<PathBuf> {
+    pub(crate) fn find_config(&self, directory: &Path) -> keyhost::Result<PathBuf> {
         if let Some(path) = self.named_config().or(self.found_config.clone()) {
             return Ok(path);
         }

@@ -51,8 +51,6 @@ fn interrupt_change(prepare: impl Fn(&Fixture), arguments: &[&str], change: &str
 fn an_interrupted_add_leaves_the_old_or_the_new_key_file() {
     let prepare = |fixture: &Fixture| {
         converted(fixture);
-        // `remove` would warn that this copy still lists Bob.
-        fs::remove_file(fixture.path("base")).expect("remove");
         fixture.succeed(&["team", "remove", "bob", "--revoked"], "");
         fs::copy(fixture.path("keyhost.team"), fixture.path("base")).expect("copy");
     };
