@@ -6,6 +6,9 @@
 //! identity and an inherited `TF_ENCRYPTION`. The exception is `shares_environment`, which
 //! `--keep-env` and a migration with a module's method turn on.
 //!
+//! A configuration below the starting one runs its secret's command only when `tofu` needs the key.
+//! That is too late to hide the value, so [`check_inherited`] stops a `tofu` that has it.
+//!
 //! A process that lacks a variable's value could silently use a default. Two things prevent that:
 //!
 //! - [`check_hidden`] stops a `tofu` whose module uses a variable of the same name.
@@ -28,14 +31,15 @@ use keyhost_policy::kind::PluginKind;
 use keyhost_policy::log::NoLog;
 use keyhost_sandbox::component::cache::Cache;
 use keyhost_secrets::message::message;
+use keyhost_secrets::shown_text;
 
 use super::Agent;
-use crate::error::{Result, UnitError};
+use crate::error::{Result, UnitError, failure};
 use crate::keys::key_provider::KeyProviders;
 use crate::opentofu::state_resolution::command_line::CommandLine;
 use crate::opentofu::state_resolution::enclosing::Enclosing;
 use crate::opentofu::state_resolution::environment::Environment;
-use crate::paths::module_name;
+use crate::paths::{canonical, module_name};
 
 /// The environment variable with private keys.
 pub(crate) const AGE_IDENTITY: &str = "KEYHOST_AGE_IDENTITY";
@@ -77,6 +81,36 @@ pub(super) fn passphrase_variables(
         }
     }
     names
+}
+
+/// Fails if a `tofu`, whose environment is `theirs`, has inherited one of these providers'
+/// passphrases from `exec`.
+pub(crate) fn check_inherited(
+    agent: &Agent,
+    providers: &KeyProviders<'_>,
+    theirs: &Environment,
+) -> Result<()> {
+    if agent.options.shares_environment {
+        return Ok(());
+    }
+
+    // A script may set a variable of its own, or set a hidden one again.
+    let is_inherited = |name: &OsString| {
+        agent.environment().iter().any(|(own, _)| own == *name)
+            && !agent.passphrase_variables.lock().contains(name)
+    };
+    let names = passphrase_variables(providers, theirs);
+    let Some(name) = names.into_iter().find(is_inherited) else {
+        return Ok(());
+    };
+
+    let name = shown_text::sanitize(&name.to_string_lossy());
+    Err(failure(message!(
+        "tofu's providers and provisioners would get a passphrase in {name}",
+        cause = "keyhost read that passphrase after the command had started, too late to hide it",
+        help = "start `keyhost exec` in {}, or give its variable `command = [\"printenv\", \"{name}\"]`",
+        module_name(&canonical(providers.config.directory()))
+    )))
 }
 
 pub(super) fn remove(

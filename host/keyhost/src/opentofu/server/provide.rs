@@ -28,6 +28,7 @@ use super::call::ResolvedCall;
 use super::checks::{check_backend, check_own_block};
 use super::decrypt::other_key;
 use super::plan_location;
+use super::writes::writes;
 use crate::error::unit::USE_SHIM;
 use crate::error::{Error, Result, failure, plain_failure};
 use crate::keys::decision::Key;
@@ -37,6 +38,7 @@ use crate::keys::team::require_own_access;
 use crate::opentofu::agent::journal::EventKind;
 use crate::opentofu::agent::protocol::{Call, Decryption, DecryptionKeys, HexKey, Response, Role};
 use crate::opentofu::agent::readers::{check_readers, check_rekey, check_saved_plan};
+use crate::opentofu::agent::secrets::check_inherited;
 use crate::opentofu::agent::team_key::check_key_file_unchanged;
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::state_resolution::caller::Caller;
@@ -73,7 +75,9 @@ pub(super) fn provide(
         request.check_readers(stored)?;
     }
 
-    request.respond()
+    let response = request.respond()?;
+    request.check_environment()?;
+    Ok(response)
 }
 
 struct KeyRequest<'a> {
@@ -110,6 +114,23 @@ impl KeyRequest<'_> {
             check_own_block(unit, &address, Some(keys))?;
         }
         Ok(())
+    }
+
+    /// Runs once the response has read the secrets, but never after `tofu` may have changed a
+    /// resource.
+    fn check_environment(&self) -> Result<()> {
+        let ResolvedCall {
+            call, caller, unit, ..
+        } = self.resolved;
+        let is_early = self.stored.is_none() || !writes(unit, &caller.command);
+        let is_users = self.is_serving && !call.is_rekey && call.expected.is_none();
+
+        match &caller.environment {
+            Some(theirs) if is_early && is_users && call.target == TargetName::State => {
+                check_inherited(self.agent, self.session.providers(), theirs)
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Refuses a change of the state's readers that the command must not make. This runs for each
