@@ -125,8 +125,9 @@ impl World {
         let guard = format!("keyhost init --print guard >{CONSUMER}/keyhost_override.tf");
         self.expect(&guard, &[])?;
         // The data sources come after the apply, so that every plan shows their values as new.
+        // Outside automation, this adds the module to the team key's list.
         let apply = format!(
-            "cd {CONSUMER} && keyhost exec -- tofu apply -auto-approve -var revision={REVISION}"
+            "unset TF_IN_AUTOMATION && cd {CONSUMER} && keyhost exec -- tofu apply -auto-approve -var revision={REVISION}"
         );
         self.expect(&apply, &[])?;
         self.state = self.read_state();
