@@ -470,6 +470,11 @@ pub(crate) fn for_reading_blocks(config: &keyhost_config::Config) -> KeyProvider
     )
 }
 
+/// Whether a variable or the workspace selects the key file of the team key at `address`.
+pub(crate) fn has_varying_file(config: &keyhost_config::Config, address: &Address) -> bool {
+    config.varying_attributes(address).contains(&"file")
+}
+
 /// The absolute path of the key file that encrypts states, if there is one and it can be evaluated.
 pub(crate) fn file_of_states(providers: &KeyProviders<'_>) -> Option<PathBuf> {
     let address = providers.blocks.team_of(&TargetName::State)?;

@@ -41,7 +41,7 @@ use crate::keys::team::file::KeyFile;
 use crate::keys::team::keys::PrivateKeys;
 use crate::keys::team::metadata::GenerationRef;
 use crate::keys::team::recovery::unrecoverable;
-use crate::keys::team::{TeamBlock, file_of_block};
+use crate::keys::team::{TeamBlock, file_of_block, has_varying_file};
 use crate::opentofu::state_resolution::state_list::StateList;
 
 pub use crate::keys::team::Unlocked;
@@ -95,10 +95,7 @@ impl<'a> TeamKey<'a> {
 
     /// Whether the block's `file` attribute depends on a variable or the workspace.
     pub fn varies(&self) -> bool {
-        self.providers
-            .config
-            .varying_attributes(&self.block.address)
-            .contains(&"file")
+        has_varying_file(self.providers.config, &self.block.address)
     }
 
     /// The path of the key file.

@@ -16,7 +16,7 @@ use super::discovery::{Candidate, Found, search};
 use super::root_modules::{roots_among, sources};
 use super::{Inventory, locate};
 use crate::error::{Result, UnitError};
-use crate::keys::team::{file_of_states, for_reading_blocks};
+use crate::keys::team::{file_of_states, for_reading_blocks, has_varying_file};
 use crate::opentofu::state_resolution::backend::{Backend, has_state_name};
 use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::site::{Location, Site};
@@ -121,7 +121,7 @@ impl Inventory<'_> {
             files.extend(file_of_states(&providers));
             // Other workspaces or variables select the other files.
             let team = providers.blocks.team_of(&TargetName::State);
-            if team.is_some_and(|team| config.varying_attributes(&team).contains(&"file")) {
+            if team.is_some_and(|team| has_varying_file(&config, &team)) {
                 files.extend(tree.key_files().map(|file| canonical(&file)));
             }
         }

@@ -7,6 +7,7 @@ use keyhost_config::target::{NamedMethod, TargetName};
 use keyhost_policy::kind::PluginKind;
 
 use crate::keys::team::TeamBlock;
+use crate::keys::team::has_varying_file;
 use crate::opentofu::agent::relatives::lent_methods;
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::state_resolution::resolver::Unit;
@@ -124,7 +125,7 @@ impl<'a> SelectedFile<'a> {
     }
 
     fn is_file_of(self, session: &Session, team: &Address, values: FileValues) -> bool {
-        values == FileValues::Any && session.config().varying_attributes(team).contains(&"file")
+        values == FileValues::Any && has_varying_file(session.config(), team)
             || TeamBlock::evaluate(&session.providers().blocks, team)
                 .map_or(true, |block| self.has_path(&block.path))
     }

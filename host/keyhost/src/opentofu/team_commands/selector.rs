@@ -7,6 +7,7 @@ use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_config::workspace;
 
+use crate::keys::team::has_varying_file;
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::runner::module::Module;
 
@@ -67,7 +68,7 @@ impl Selector {
     pub(super) fn of(agent: &Agent, session: &Session, address: &Address) -> Self {
         let config = session.config();
         let variant = &session.loaded().variant;
-        let varies = config.varying_attributes(address).contains(&"file");
+        let varies = has_varying_file(config, address);
         let depends_on = |name: &str| config.attribute_uses(address, "file", name);
 
         let sets = |file: &Path| config.context().variables_in(file).unwrap_or_default();

@@ -30,6 +30,7 @@ use crate::keys::overridden;
 use crate::keys::team::copies::KeptCopy;
 use crate::keys::team::error::TeamError;
 use crate::keys::team::file::KeyFile;
+use crate::keys::team::has_varying_file;
 use crate::keys::team::metadata::GenerationRef;
 use crate::opentofu::agent::journal::EventKind;
 use crate::opentofu::agent::protocol::DecryptionKeys;
@@ -296,13 +297,17 @@ impl Undecryptable<'_> {
         let message = message.help("check the passphrase or key; if it was changed, add the old method as a fallback, or run `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module");
 
         // A method that got a key cannot tell whether that key is wrong or the data is damaged.
-        let has_tried_key = self.errors().any(|error| matches!(error, Error::Method(_)));
-        if !has_tried_key {
+        if !self.has_tried_key() {
             return message;
         }
         message.help(
             "if whoever last wrote the state cannot decrypt it either, it may be damaged; see docs/guide/recovery.md#a-damaged-state",
         )
+    }
+
+    /// Whether a method got a key, with which it then failed to decrypt.
+    fn has_tried_key(&self) -> bool {
+        self.errors().any(|error| matches!(error, Error::Method(_)))
     }
 
     /// A chain may combine the team key with a passphrase, which can be wrong.
@@ -400,7 +405,7 @@ impl Undecryptable<'_> {
     fn has_fixed_key_file(&self) -> bool {
         let team = self.session.providers().blocks.team_of(&TargetName::State);
         let config = self.session.config();
-        team.is_some_and(|team| !config.varying_attributes(&team).contains(&"file"))
+        team.is_some_and(|team| !has_varying_file(config, &team))
     }
 
     /// Names another key file that lists the state's generation.
@@ -415,10 +420,9 @@ impl Undecryptable<'_> {
         let own = self.session.identity().parent()?;
         // `--migrate-from parent` tries the key files above the configuration, and those that
         // another workspace or variable selects beside it. A method that got a key has tried its own.
-        let has_tried_key = self.errors().any(|error| matches!(error, Error::Method(_)));
         let is_selected = |directory: &Path| {
             if directory == own {
-                return self.has_fixed_key_file() && !has_tried_key;
+                return self.has_fixed_key_file() && !self.has_tried_key();
             }
             directory.starts_with(own) || !module.starts_with(directory)
         };
