@@ -22,6 +22,7 @@ use keyhost_config::module_values::VariableRoles;
 
 use super::discovery::{Candidate, Found, search};
 use super::locate::{self, Located};
+use super::root_modules::sources;
 use super::units::{self, Evaluated};
 use super::users::{KeyFileUse, SelectedFile};
 use super::{Entry, Gap, Inventory, Location, Skipped, Verdict, shared_locations};
@@ -167,6 +168,7 @@ impl Inventory<'_> {
                 .is_some_and(|candidate| candidate.listing.is_unit())
         });
         let parents = parents_of_units(&units, &others);
+        let templates = sources_of_stacks(&others);
 
         // Terragrunt units come first, because a module that only serves as a unit's source is
         // skipped. The units of later searches are not known yet, and cannot have that effect.
@@ -218,7 +220,11 @@ impl Inventory<'_> {
                 Found::Directory(module) => self.judge_stateless_module(top, &path, &module),
             };
 
-            let judged = result.unwrap_or_else(|error| Verdict::Unknown(error).into());
+            let mut judged = result.unwrap_or_else(|error| Verdict::Unknown(error).into());
+            // A stack applies copies of its sources, which therefore need no state of their own.
+            if !templates.is_empty() && templates.contains(&canonical(&path)) {
+                judged.gaps.retain(|gap| !gap.is_absent_local_state());
+            }
             has_root |= judged.counts_as_root();
             if !judged.is_skipped() {
                 progress.listed.extend(source);
@@ -376,6 +382,16 @@ fn parents_of_units(units: &[(PathBuf, Found)], others: &[(PathBuf, Found)]) -> 
         .chain(generated)
         .flat_map(|(path, _)| path.ancestors().skip(1))
         .map(Path::to_owned)
+        .collect()
+}
+
+fn sources_of_stacks(found: &[(PathBuf, Found)]) -> BTreeSet<PathBuf> {
+    found
+        .iter()
+        .filter_map(|(_, found)| found.candidate())
+        .filter(|candidate| candidate.listing.is_stack())
+        .flat_map(|stack| sources(&stack.listing))
+        .flatten()
         .collect()
 }
 

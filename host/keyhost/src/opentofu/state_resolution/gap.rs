@@ -115,6 +115,10 @@ impl Gap {
         )
     }
 
+    pub(crate) fn is_absent_local_state(&self) -> bool {
+        matches!(self.sign, Sign::NoLocalState { .. })
+    }
+
     /// What is missing, and why.
     fn description(&self) -> Message {
         let module = module_name(&self.module);
