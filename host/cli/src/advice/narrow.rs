@@ -10,6 +10,7 @@
 //! path. Otherwise keyhost searches for it, so reaching another one takes a `cd`.
 
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 use keyhost::team::{Selector, TeamKey};
 use keyhost::tofu::Module;
@@ -22,6 +23,12 @@ use super::Advice;
 use super::options::WORKSPACE;
 use crate::cli::team::PROVIDER;
 use crate::operands::parent;
+
+/// The configuration that a `team` command finds in the working directory. `status` asks for each state.
+static TEAM_CONFIG_HERE: LazyLock<Option<PathBuf>> = LazyLock::new(|| {
+    let found = unit::find_state_config(Path::new(""), Some(PROVIDER));
+    Some(canonical(&found.ok()??))
+});
 
 impl Advice {
     /// Like [`Self::for_key_file`], for the key file of a state, if one is configured.
@@ -51,11 +58,7 @@ impl Advice {
 
         // The key file may belong to another configuration than a `team` command would find here.
         // `--config` would apply that one to every module, so change the directory instead.
-        let found_here = unit::find_state_config(Path::new(""), Some(PROVIDER))
-            .ok()
-            .flatten()
-            .map(|path| canonical(&path));
-        if self.global.config.is_none() && found_here != Some(canonical(&key.config)) {
+        if self.global.config.is_none() && *TEAM_CONFIG_HERE != Some(canonical(&key.config)) {
             self = self.enter(parent(&key.config));
         }
 

@@ -61,6 +61,7 @@ use crate::keys::key_provider::output::{DecryptionKey, Output};
 use crate::keys::key_provider::selection::writer;
 use crate::keys::recovery;
 use crate::opentofu::state_resolution::program::Programs;
+use crate::opentofu::state_resolution::state_list::ParsedLists;
 use crate::paths::{canonical, directory_of};
 use difference::Comparison;
 use invocation::Invocation;
@@ -105,6 +106,7 @@ pub struct Agent {
     passphrase_variables: Mutex<BTreeSet<OsString>>,
     /// The lists of states that have changed, of which the user has not been told.
     pub(crate) changed_lists: Mutex<BTreeSet<PathBuf>>,
+    pub(crate) lists: ParsedLists,
     pub(crate) programs: Programs,
     /// The text of every warning that has been shown.
     warnings: Mutex<BTreeSet<String>>,
@@ -142,6 +144,7 @@ impl Agent {
             without_workspaces: Mutex::default(),
             passphrase_variables: Mutex::default(),
             changed_lists: Mutex::default(),
+            lists: ParsedLists::default(),
             programs: Programs::default(),
             warnings: Mutex::default(),
         })

@@ -40,7 +40,6 @@ use super::server::key_check::proof::Proof;
 use super::state_resolution::neighbour;
 use super::state_resolution::passed_over::PassedOver;
 use super::state_resolution::resolver::Unit;
-use super::state_resolution::state_list::StateList;
 use crate::error::Result;
 use crate::keys::key_provider::class::Class;
 use crate::keys::key_provider::key_version::KeyVersion;
@@ -183,9 +182,10 @@ impl Module<'_> {
         if !self.runner.encryption.is_drill {
             self.review_fallbacks(&unit, providers, &mut status);
             status.unguarded = Unguarded::of_unit(self.runner.agent(), &unit);
+            let lists = &self.runner.agent().lists;
             status.list_problem = file_of_states(providers)
                 .filter(|key_file| key_file.exists())
-                .and_then(|key_file| Some(StateList::require(&key_file).err()?.explain()));
+                .and_then(|key_file| Some(lists.require(&key_file).err()?.explain()));
         }
         Ok(status)
     }

@@ -26,14 +26,15 @@ impl Module<'_> {
         let Some(key_file) = file_of_states(providers) else {
             return Ok(());
         };
-        let Some(list) = StateList::read(&key_file)? else {
+        let agent = self.runner.agent();
+        let Some(list) = agent.lists.read(&key_file)? else {
             return Ok(());
         };
 
         let destination = self.destination();
         if !list.has(&destination) && !list.exempts(&destination) {
             StateList::edit(&key_file, Conflicts::Refuse, |list| list.add(&destination))?;
-            self.runner.agent().changed_lists.lock().insert(list.path);
+            agent.changed_lists.lock().insert(list.path.clone());
         }
         Ok(())
     }
@@ -58,7 +59,7 @@ impl Module<'_> {
         let agent = self.runner.agent();
         let destination = self.destination();
         for key_file in agent.resolver.lookup.tree().key_files() {
-            let Ok(Some(list)) = StateList::read(&canonical(&key_file)) else {
+            let Ok(Some(list)) = agent.lists.read(&canonical(&key_file)) else {
                 continue;
             };
             let is_left = |file: KeyFile| {
@@ -70,7 +71,7 @@ impl Module<'_> {
                 StateList::edit(&key_file, Conflicts::Refuse, |list| {
                     list.remove(&destination)
                 })?;
-                agent.changed_lists.lock().insert(list.path);
+                agent.changed_lists.lock().insert(list.path.clone());
             }
         }
         Ok(())

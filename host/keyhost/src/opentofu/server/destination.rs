@@ -84,7 +84,7 @@ pub(super) fn list_location(
     let Some(key_file) = file_of_states(agent.session(&unit.loaded).providers()) else {
         return Ok(());
     };
-    let Some(list) = StateList::read(&key_file)? else {
+    let Some(list) = agent.lists.read(&key_file)? else {
         return Ok(());
     };
 
@@ -107,7 +107,7 @@ pub(super) fn list_location(
     }
     StateList::edit(&key_file, Conflicts::Refuse, |list| list.add(&destination))
         .map_err(|error| refused(unlisted(&list, &destination, &error.explain())))?;
-    agent.announce_changed_list(list.path);
+    agent.announce_changed_list(list.path.clone());
     Ok(())
 }
 

@@ -12,15 +12,19 @@ mod destination;
 mod server;
 mod text;
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use keyhost_config::paths::{as_stored, composed};
 use keyhost_secrets::file;
 use keyhost_secrets::message::{Message, message};
+use parking_lot::Mutex;
 use tempfile::NamedTempFile;
+use zeroize::Zeroizing;
 
 use super::tree::Listing;
 use crate::error::{Error, Result, UnitError};
@@ -50,26 +54,14 @@ impl StateList {
     /// `None` if the key file has no list.
     pub(crate) fn read(key_file: &Path) -> Result<Option<Self>> {
         let path = Self::path_of(key_file);
-        match file::read(&path, MAXIMUM_SIZE) {
-            Ok(bytes) => Self::parse(&path, &bytes, Conflicts::Refuse).map(Some),
-            Err(error) if is_absent(&error) => Ok(None),
-            Err(error) => Err(refused(message!(
-                "cannot read {}",
-                shown(&path),
-                cause = error
-            ))),
-        }
+        read_bytes(&path)?
+            .map(|bytes| Self::parse(&path, &bytes, Conflicts::Refuse))
+            .transpose()
     }
 
     /// Like [`Self::read`], for a check that cannot pass without a list.
     pub(crate) fn require(key_file: &Path) -> Result<Self> {
-        Self::read(key_file)?.ok_or_else(|| {
-            refused(message!(
-                "{} has no list of its states",
-                shown(key_file),
-                help = "run `keyhost init` at the root of the repository, and commit the files that it writes"
-            ))
-        })
+        Self::read(key_file)?.ok_or_else(|| missing(key_file))
     }
 
     pub(crate) fn parse(path: &Path, bytes: &[u8], conflicts: Conflicts) -> Result<Self> {
@@ -195,6 +187,64 @@ impl StateList {
             Err(error) => !is_absent(&error),
         }
     }
+}
+
+/// The lists that a command has read. It asks once for each state, and a list has a line for each
+/// state, so a list is parsed only if it changes.
+#[derive(Default)]
+pub(crate) struct ParsedLists(Mutex<BTreeMap<PathBuf, ParsedList>>);
+
+struct ParsedList {
+    bytes: Zeroizing<Vec<u8>>,
+    list: Arc<StateList>,
+}
+
+impl ParsedLists {
+    /// Like [`StateList::read`].
+    pub(crate) fn read(&self, key_file: &Path) -> Result<Option<Arc<StateList>>> {
+        let path = StateList::path_of(key_file);
+        let Some(bytes) = read_bytes(&path)? else {
+            return Ok(None);
+        };
+
+        let mut parsed = self.0.lock();
+        if let Some(known) = parsed.get(&path).filter(|known| known.bytes == bytes) {
+            return Ok(Some(Arc::clone(&known.list)));
+        }
+        let list = Arc::new(StateList::parse(&path, &bytes, Conflicts::Refuse)?);
+        let known = ParsedList {
+            bytes,
+            list: Arc::clone(&list),
+        };
+        parsed.insert(path, known);
+        Ok(Some(list))
+    }
+
+    /// Like [`StateList::require`].
+    pub(crate) fn require(&self, key_file: &Path) -> Result<Arc<StateList>> {
+        self.read(key_file)?.ok_or_else(|| missing(key_file))
+    }
+}
+
+fn read_bytes(path: &Path) -> Result<Option<Zeroizing<Vec<u8>>>> {
+    match file::read(path, MAXIMUM_SIZE) {
+        Ok(bytes) => Ok(Some(bytes)),
+        Err(error) if is_absent(&error) => Ok(None),
+        Err(error) => Err(refused(message!(
+            "cannot read {}",
+            shown(path),
+            cause = error
+        ))),
+    }
+}
+
+fn missing(key_file: &Path) -> Error {
+    refused(message!(
+        "{} has no list of its states",
+        shown(key_file),
+        help =
+            "run `keyhost init` at the root of the repository, and commit the files that it writes"
+    ))
 }
 
 pub(crate) fn refused(message: Message) -> Error {
