@@ -48,7 +48,7 @@ use parking_lot::Mutex;
 use super::state_resolution::caller::Caller;
 use super::state_resolution::command_line::CommandLine;
 use super::state_resolution::enclosing::{INPUTS_VARIABLE, SOCKET_VARIABLE};
-use super::state_resolution::environment::Environment;
+use super::state_resolution::environment::{Environment, NO_DIRECT_OUTPUTS};
 use super::state_resolution::loader::{Loaded, Loader, Variant};
 use super::state_resolution::lookup::Lookup;
 use super::state_resolution::resolver::{Resolver, Unit, local_metadata};
@@ -73,9 +73,6 @@ use watch::Watches;
 pub use client::Client;
 pub use options::Options;
 pub use session::Session;
-
-/// The environment variable that makes Terragrunt read a dependency's outputs through `tofu`.
-pub(crate) const NO_DIRECT_OUTPUTS: &str = "TG_NO_DEPENDENCY_FETCH_OUTPUT_FROM_STATE";
 
 /// Holds configurations and their keys. A [`Server`](crate::agent::Server) shares it with other
 /// processes.

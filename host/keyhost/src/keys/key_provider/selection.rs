@@ -142,7 +142,7 @@ pub(crate) fn selects_key(providers: &KeyProviders<'_>, address: &Address, name:
 }
 
 /// The attributes that name a block's key. `None` if any attribute may.
-fn naming_attributes(
+pub(crate) fn naming_attributes(
     providers: &KeyProviders<'_>,
     address: &Address,
 ) -> Option<&'static [&'static str]> {

@@ -65,6 +65,16 @@ pub(crate) fn outdated(
     compare(providers, addresses, &nearer_paths(providers, module)).err()
 }
 
+/// Fails if the configuration leaves the states of `module` unencrypted, but that of the default
+/// branch does not. `tofu` requests no key then, so [`outdated`] is not asked.
+pub(crate) fn check_plaintext(providers: &KeyProviders<'_>, module: &Path) -> Result<()> {
+    let decision = providers.decide(&TargetName::State);
+    let is_plaintext = providers.config.has_target(&TargetName::State)
+        && decision.is_ok_and(|decision| decision.writer().is_plaintext());
+    let refusal = is_plaintext.then(|| outdated(providers, &[], module));
+    refusal.flatten().map_or(Ok(()), |it| Err(failure(it)))
+}
+
 /// What a command has found out about the default branches, so that Git runs once for many states.
 #[derive(Default)]
 pub(crate) struct Comparisons {
@@ -157,7 +167,7 @@ fn compare(providers: &KeyProviders<'_>, addresses: &[Address], nearer: &[PathBu
         .filter_map(|address| OwnKeyFile::of(providers, address))
         .collect();
     let lists = KeyList::all(providers, addresses);
-    let config = OwnConfig::of(providers.config, addresses);
+    let config = OwnConfig::of(providers, addresses);
 
     let own_paths = key_files
         .iter()
@@ -169,24 +179,21 @@ fn compare(providers: &KeyProviders<'_>, addresses: &[Address], nearer: &[PathBu
     let mut published: Vec<PathBuf> = Vec::new();
     for branch in default_branches(&paths)? {
         let entries = branch.entries(&paths).map_err(cannot_compare)?;
+        let entry_at = |path: &Path| entries.iter().find(|entry| entry.path == path);
         for own in key_files.iter().filter(|own| branch.covers(&own.path)) {
-            own.compare(&branch, entries.iter().find(|entry| entry.path == own.path))?;
-            if entries.iter().any(|entry| entry.path == own.states) {
+            own.compare(&branch, entry_at(&own.path))?;
+            if entry_at(&own.states).is_some() {
                 own.require_list_of_states(&branch)?;
             }
         }
-        for list in &lists {
-            if let Some(entry) = entries.iter().find(|entry| entry.path == list.path) {
-                list.compare(&branch, entry)?;
-            }
+        for list in lists.iter().filter(|list| branch.covers(&list.path)) {
+            list.compare(&branch, entry_at(&list.path))?;
         }
         for entry in entries.iter().filter(|entry| nearer.contains(&entry.path)) {
             check_nearer_file(&branch, entry)?;
         }
-        if let Some(config) = &config
-            && let Some(entry) = entries.iter().find(|entry| entry.path == config.path)
-        {
-            config.compare(&branch, entry)?;
+        if let Some(config) = config.as_ref().filter(|own| branch.covers(&own.path)) {
+            config.compare(&branch, entry_at(&config.path))?;
         }
         published.extend(entries.into_iter().map(|entry| entry.path));
     }

@@ -17,13 +17,14 @@ use keyhost_secrets::message::message;
 use crate::error::{Result, failure};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::selection::writer;
+use crate::keys::team::branch;
+use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::invocation::{Invocation, Mode};
-use crate::opentofu::agent::{Agent, NO_DIRECT_OUTPUTS};
 use crate::opentofu::state_resolution::ancestors::may_run_under;
 use crate::opentofu::state_resolution::backend::Backend;
 use crate::opentofu::state_resolution::command_line::CommandLine;
 use crate::opentofu::state_resolution::download::Download;
-use crate::opentofu::state_resolution::environment::Environment;
+use crate::opentofu::state_resolution::environment::{Environment, NO_DIRECT_OUTPUTS};
 use crate::opentofu::state_resolution::standalone::is_terragrunt_unit;
 use crate::opentofu::state_resolution::survey::Survey;
 use crate::paths::canonical;
@@ -35,11 +36,15 @@ impl Invocation {
     /// If it is a `tofu` that would write an unencrypted state, or apply unauthenticated outputs.
     #[doc(hidden)]
     pub fn check_unprotected(&self, agent: &Agent) -> Result<()> {
-        if writer(self.session(agent)?.providers(), &TargetName::State).is_none() {
+        let session = self.session(agent)?;
+        let module = canonical(&self.directory);
+        if writer(session.providers(), &TargetName::State).is_none() {
+            if self.mode == Mode::ReadWrite && self.command.stores_data() {
+                branch::check_plaintext(session.providers(), &module)?;
+            }
             return Ok(());
         }
 
-        let module = canonical(&self.directory);
         match self.mode {
             Mode::ReadWrite => {
                 check_dependency_outputs(&module, &self.command, agent.environment())
@@ -135,7 +140,7 @@ fn check_dependency_outputs(
     environment: &Environment,
 ) -> Result<()> {
     let is_unit = is_terragrunt_unit(module) || Download::containing(module).is_some();
-    let is_turned_off = matches!(environment.value(NO_DIRECT_OUTPUTS), Some("true" | "1"));
+    let is_turned_off = environment.forbids_direct_outputs();
     if !is_unit || is_turned_off || !uses_other_states(command) || !may_run_under("terragrunt") {
         return Ok(());
     }

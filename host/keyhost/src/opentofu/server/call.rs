@@ -29,6 +29,7 @@ use super::writes::writes;
 use crate::error::{Error, Result, UnitError, failure};
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::overridden;
+use crate::keys::team::branch;
 use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::journal::Overridden;
 use crate::opentofu::agent::protocol::{Call, HexKey, Payload, Response, Role};
@@ -266,7 +267,9 @@ fn check_call(
     let precedes_writes = matches!(call.role, Role::Write { .. } | Role::Export | Role::Probe);
     let may_write = |reading: &CommandLine| writes(unit, reading) || reading.creates_workspace();
     if precedes_writes && command.readings().iter().any(may_write) {
-        overridden::check(agent.session(&unit.loaded).providers())?;
+        let session = agent.session(&unit.loaded);
+        overridden::check(session.providers())?;
+        branch::check_plaintext(session.providers(), unit.site.source())?;
     }
 
     // A probe does no harm if the module encrypts its state without `TF_ENCRYPTION`.

@@ -13,6 +13,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::keys::key_provider::selection::is_setting;
 
+/// The environment variable that makes Terragrunt read a dependency's outputs through `tofu`.
+pub(crate) const NO_DIRECT_OUTPUTS: &str = "TG_NO_DEPENDENCY_FETCH_OUTPUT_FROM_STATE";
+
 /// The prefix of the variable that marks another as set by `exec --env`.
 const LEASED_PREFIX: &str = "KEYHOST_RUN_SET_";
 
@@ -97,6 +100,11 @@ impl Environment {
             .into_iter()
             .filter_map(|name| self.get(name))
             .any(|value| value != "0" && !value.eq_ignore_ascii_case("false"))
+    }
+
+    /// Whether Terragrunt is told not to read a dependency's outputs straight from the bucket.
+    pub(crate) fn forbids_direct_outputs(&self) -> bool {
+        matches!(self.value(NO_DIRECT_OUTPUTS), Some("true" | "1"))
     }
 
     /// Whether [`set_leased`] set a variable. Only for an AWS credential does this also check that

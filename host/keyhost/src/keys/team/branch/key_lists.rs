@@ -66,8 +66,10 @@ impl KeyList {
         })
     }
 
-    pub(super) fn compare(&self, branch: &DefaultBranch, entry: &Entry) -> Compared {
-        let bytes = branch.read(entry).map_err(cannot_compare)?;
+    /// `entry` is the branch's file at the same path, if it has one.
+    pub(super) fn compare(&self, branch: &DefaultBranch, entry: Option<&Entry>) -> Compared {
+        let read = entry.map(|entry| branch.read(entry)).transpose();
+        let bytes = read.map_err(cannot_compare)?.unwrap_or_default();
         let theirs = public_keys(&text::decode(&bytes).unwrap_or_default());
         if self.keys.iter().all(|key| theirs.contains(key)) {
             return Ok(());
