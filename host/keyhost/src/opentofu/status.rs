@@ -55,7 +55,6 @@ use crate::keys::team::versions::{MemberVersion, member_versions};
 use crate::keys::team::{Team, file_of_states, require_own_access};
 use crate::kms::accepts_earlier_keys;
 use crate::paths::canonical;
-use added_fields::has_added_fields;
 
 /// The encryption of one state.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -314,12 +313,9 @@ impl Module<'_> {
         };
         status.problems.extend(problem.map(str::to_owned));
 
-        if status.method.is_some() && has_added_fields(self, workspace)? {
-            let problem = message!(
-                "it has unencrypted fields that OpenTofu does not write",
-                cause = "Terragrunt may have taken forged outputs from them",
-                help = "review what the units that depend on it applied; `keyhost rekey` removes the fields"
-            );
+        if status.method.is_some()
+            && let Some(problem) = added_fields::problem(self, workspace)?
+        {
             status.problems.push(problem.to_string());
         }
 

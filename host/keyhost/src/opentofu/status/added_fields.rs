@@ -9,7 +9,7 @@ use std::process::Stdio;
 
 use keyhost_config::{template, workspace};
 use keyhost_secrets::file;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::shown_text::sanitize;
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
@@ -20,6 +20,7 @@ use crate::opentofu::agent::protocol::MAXIMUM_SIZE;
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::runner::scratch::disposable_directory;
 use crate::opentofu::runner::{command, process, terragrunt};
+use crate::opentofu::state_resolution::environment::NO_DIRECT_OUTPUTS;
 
 /// A Terragrunt unit that counts the outputs of the unit in its subdirectory.
 const READER: &str = r#"
@@ -27,24 +28,35 @@ dependency "unit" { config_path = "unit" }
 inputs = { count = length(keys(dependency.unit.outputs)) }
 "#;
 
-/// Whether an encrypted state is known to have fields that OpenTofu does not write.
-pub(super) fn has_added_fields(module: &Module<'_>, workspace: &str) -> Result<bool> {
+/// The problem if an encrypted state has fields that OpenTofu does not write, or may have some.
+pub(super) fn problem(module: &Module<'_>, workspace: &str) -> Result<Option<Message>> {
     if let Some(path) = module.location.site.backend.state_path(workspace) {
         let bytes = file::read(&path, MAXIMUM_SIZE)
             .map_err(|error| UnitError::unreadable(&path, &error))?;
-        return Ok(envelope::has_added_fields(&bytes));
+        return Ok(envelope::has_added_fields(&bytes).then(added_fields));
     }
 
     match &module.launch.bucket {
-        Some(bucket) if workspace == workspace::DEFAULT => has_plain_outputs(module, bucket),
-        _ => Ok(false),
+        Some(bucket) if workspace == workspace::DEFAULT => problem_in_bucket(module, bucket),
+        _ => Ok(None),
     }
 }
 
-/// Whether Terragrunt finds outputs without `tofu`. It gets a copy of the unit's
-/// `remote_state`, so that none of the unit's hooks run. A failure is only a warning, because
-/// `tofu` has backend settings that Terragrunt does not understand.
-fn has_plain_outputs(module: &Module<'_>, bucket: &Value) -> Result<bool> {
+fn added_fields() -> Message {
+    message!(
+        "it has unencrypted fields that OpenTofu does not write",
+        cause = "Terragrunt may have taken forged outputs from them",
+        help =
+            "review what the units that depend on it applied; `keyhost rekey` removes the fields"
+    )
+}
+
+/// Asks whether Terragrunt finds outputs without `tofu`. It gets a copy of the unit's
+/// `remote_state`, so that none of the unit's hooks run.
+///
+/// `tofu` has backend settings that Terragrunt does not understand. So Terragrunt may fail to read
+/// the bucket, which is harmless if the user has told it never to do that.
+fn problem_in_bucket(module: &Module<'_>, bucket: &Value) -> Result<Option<Message>> {
     let config = template::escape_value(bucket);
     let unit = json!({ "remote_state": { "backend": "s3", "config": config } });
     let unit = Zeroizing::new(unit.to_string());
@@ -78,13 +90,13 @@ fn has_plain_outputs(module: &Module<'_>, bucket: &Value) -> Result<bool> {
     let finished = process::run(&mut command, Stdio::piped())?;
 
     let count = terragrunt::json(&finished).and_then(|config| config["inputs"]["count"].as_u64());
-    if count.is_none() || finished.printed("Failed to read outputs") {
+    let is_unread = count.is_none() || finished.printed("Failed to read outputs");
+    if is_unread && !module.runner.agent().environment().forbids_direct_outputs() {
         let location = sanitize(&module.location(workspace::DEFAULT));
-        let warning = message!(
+        return Ok(Some(message!(
             "cannot check {location} for forged outputs, because Terragrunt failed to read it from the bucket",
-            help = "wherever Terragrunt runs outside `keyhost exec`, set TG_NO_DEPENDENCY_FETCH_OUTPUT_FROM_STATE=true"
-        );
-        module.runner.agent().warn(&warning);
+            help = "set {NO_DIRECT_OUTPUTS}=true here, and wherever Terragrunt runs outside `keyhost exec`"
+        )));
     }
-    Ok(count.is_some_and(|count| count > 0))
+    Ok(count.is_some_and(|count| count > 0).then(added_fields))
 }
