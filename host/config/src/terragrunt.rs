@@ -1,5 +1,5 @@
-//! Answers two questions about Terragrunt's files without evaluating them: how many dependencies a
-//! file declares, and whether Terragrunt encrypts a unit's state. A *unit* is a directory with a
+//! Answers questions about Terragrunt's files without evaluating them: how many dependencies a file
+//! declares, whether a unit has a source, and whether Terragrunt encrypts its state. A *unit* is a directory with a
 //! `terragrunt.hcl` and its own state.
 //!
 //! Units that depend on each other share download directories, so keyhost must not run them at the
@@ -57,6 +57,27 @@ pub fn count_dependencies(path: &Path) -> Option<usize> {
 /// This is a best effort, for suggesting `keyhost rekey --migrate-from`. It reads only the first
 /// `remote_state` block, and misses an include whose path needs evaluating.
 pub fn encryption_method(directory: &Path) -> Option<&'static str> {
+    let bodies = with_included(directory)?;
+    let remote_state = bodies
+        .iter()
+        .find_map(|body| body.blocks("remote_state").next())?;
+    remote_state
+        .body
+        .attribute("encryption")
+        .filter(|attribute| !attribute.value.expression.is_null())
+        .map(|_| GENERATED_METHOD)
+}
+
+/// Whether the unit in the absolute `directory` takes its module from elsewhere. Like
+/// [`encryption_method`], this misses an include whose path needs evaluating.
+pub fn has_source(directory: &Path) -> bool {
+    let bodies = with_included(directory).unwrap_or_default();
+    let mut blocks = bodies.iter().flat_map(|body| body.blocks("terraform"));
+    blocks.any(|block| block.body.attribute("source").is_some())
+}
+
+/// A unit's file, and then those that it includes by name.
+fn with_included(directory: &Path) -> Option<Vec<Body>> {
     let parse = |path: &Path| native::parse(&read(path).ok()?, Layout::unknown()).ok();
     let unit = parse(&directory.join(UNIT_FILE))?;
     let included: Vec<Body> = unit
@@ -65,15 +86,7 @@ pub fn encryption_method(directory: &Path) -> Option<&'static str> {
         .filter_map(|path| included_file(directory, &path.value.expression))
         .filter_map(|path| parse(&path))
         .collect();
-
-    let remote_state = iter::once(&unit)
-        .chain(&included)
-        .find_map(|body| body.blocks("remote_state").next())?;
-    remote_state
-        .body
-        .attribute("encryption")
-        .filter(|attribute| !attribute.value.expression.is_null())
-        .map(|_| GENERATED_METHOD)
+    Some(iter::once(unit).chain(included).collect())
 }
 
 /// Resolves a path that is a literal or a call of `find_in_parent_folders`.

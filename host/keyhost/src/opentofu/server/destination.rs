@@ -3,12 +3,13 @@
 //! - A local state needs its lock. Without it, `tofu` decrypts the state again before it saves, and
 //!   silently drops its changes if that fails, as it does after a `rekey` or without the agent.
 //! - A Terragrunt unit needs its source. `tofu` refuses to apply in a directory without module files,
-//!   but it takes the guard for one, and would destroy every resource.
+//!   but it takes the guard or a `backend.tf` for the module, and would destroy every resource.
 //! - With a team key, the location must be in the key file's [list](StateList). keyhost adds the
 //!   line, except in an automated run, which nobody would commit.
 
 use std::path::Path;
 
+use keyhost_config::terragrunt;
 use keyhost_secrets::message::{Explain, Message, message};
 
 use super::writes::writes;
@@ -19,6 +20,7 @@ use crate::opentofu::agent::Agent;
 use crate::opentofu::state_resolution::backend::Backend;
 use crate::opentofu::state_resolution::caller::Caller;
 use crate::opentofu::state_resolution::command_line::CommandLine;
+use crate::opentofu::state_resolution::download::Download;
 use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::resolver::Unit;
 use crate::opentofu::state_resolution::state_list::{
@@ -45,11 +47,14 @@ pub(super) fn needs_check(providers: &KeyProviders<'_>, caller: &Caller) -> bool
             || has_list())
 }
 
-/// Whether the command would apply a Terragrunt unit's own directory as an empty module.
+/// Whether the command would apply a Terragrunt unit's own directory, which lacks the module's files.
 fn lacks_source(directory: &Path, command: &CommandLine) -> bool {
+    let has_source =
+        || Download::containing(directory).is_none() && terragrunt::has_source(directory);
     matches!(command.words()[..], ["apply" | "plan"])
         && command.flag("destroy") != Some(true)
-        && Listing::read(directory).is_ok_and(|listing| listing.is_unit() && !listing.is_module())
+        && Listing::read(directory)
+            .is_ok_and(|listing| listing.is_unit() && (!listing.is_module() || has_source()))
 }
 
 /// Refuses a write without the lock of a local state or the source of a unit, and a saved plan that keyhost cannot read.
