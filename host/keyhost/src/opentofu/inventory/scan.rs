@@ -223,7 +223,7 @@ impl Inventory<'_> {
             let mut judged = result.unwrap_or_else(|error| Verdict::Unknown(error).into());
             // A stack applies copies of its sources, which therefore need no state of their own.
             if !templates.is_empty() && templates.contains(&canonical(&path)) {
-                judged.gaps.retain(|gap| !gap.is_absent_local_state());
+                judged.expect_no_local_state();
             }
             has_root |= judged.counts_as_root();
             if !judged.is_skipped() {
@@ -440,6 +440,17 @@ impl From<Verdict> for Judged {
 impl Judged {
     fn skipped(reason: Skipped) -> Self {
         Verdict::Skipped(reason).into()
+    }
+
+    fn expect_no_local_state(&mut self) {
+        for verdict in &mut self.verdicts {
+            if let Verdict::Covered(location) = verdict {
+                location
+                    .inner
+                    .gap
+                    .take_if(|gap| gap.is_absent_local_state());
+            }
+        }
     }
 
     fn is_skipped(&self) -> bool {
