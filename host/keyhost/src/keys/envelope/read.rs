@@ -62,11 +62,17 @@ pub(super) fn contents(
 
 /// Names a file that users mistake for a state, and that is not damaged.
 fn other_format(bytes: &[u8]) -> Option<EnvelopeError> {
-    let has = |text: &str| memchr::memmem::find(bytes, text.as_bytes()).is_some();
-    if has("\"sops\":") && has("ENC[AES256_GCM,") {
-        return Some(EnvelopeError::Sops);
+    #[derive(Deserialize)]
+    struct Marks {
+        sops: Option<IgnoredAny>,
+        format_version: Option<IgnoredAny>,
     }
-    has("\"format_version\":").then_some(EnvelopeError::ShownAsJson)
+
+    // The parser would copy a top-level string into its error.
+    let is_object = bytes.trim_ascii_start().starts_with(b"{");
+    let marks: Marks = is_object.then(|| serde_json::from_slice(bytes).ok())??;
+    let sops = marks.sops.map(|_| EnvelopeError::Sops);
+    sops.or(marks.format_version.map(|_| EnvelopeError::ShownAsJson))
 }
 
 /// Rejects a file that is empty, has a byte order mark, is UTF-16 or is locked by git-crypt.
