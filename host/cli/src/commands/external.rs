@@ -99,6 +99,18 @@ fn provide(
         global.key_providers(&config).check_plan(address, stored)?;
     }
 
+    if data == Data::Remote
+        && let Some(stored) = purpose.stored()
+    {
+        let config = global.load_config_for_tofu()?;
+        if global
+            .key_providers(&config)
+            .is_for_other_method(address, stored)
+        {
+            return provide(global, address, data, &Purpose::Encrypt);
+        }
+    }
+
     if let Some(agent) = global.agent_client()
         && let Some(output) = agent
             .started_by_tofu()

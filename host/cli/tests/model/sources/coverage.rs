@@ -20,6 +20,8 @@ pub(crate) const WEAK_WRAPPER: &str = "plan: refused, the wrapper allows unencry
 pub(crate) const BLOCK_REFUSES: &str = "plan: refused by a fresh block";
 pub(crate) const BLOCK_OTHER_NAME: &str =
     "plan: a block reads a state whose method has another name";
+pub(crate) const BLOCK_SAME_NAME: &str =
+    "plan: a block's fallback reads a state whose method has the name of the first";
 pub(crate) const BLOCK_OTHER_TEAM: &str =
     "plan: a block with a fallback reads another team's state";
 pub(crate) const STALE_BLOCK: &str = "plan: read only because the block is stale";
@@ -82,6 +84,7 @@ fn read(model: &Model, start: Start, source: usize) -> Conditions {
     let is_other_key = is_refused(Refusal::OtherKey) || is_refused(Refusal::OtherKeyForBlock);
     let block = model.block.filter(|_| start == Start::Plain);
     let has_fallback = block.is_some_and(|block| block.chain(Some(source)).fallback.is_some());
+    let starts_with_own = block.is_some_and(|block| block.chain(Some(source)).method == Key::Own);
     let is_own = model.config.accepts(Some(source)).contains(&state.key);
     let is_team = model.is_team(state.key);
     let is_foreign_age = matches!(state.key, Key::Legacy | Key::Vendor);
@@ -119,6 +122,10 @@ fn read(model: &Model, start: Start, source: usize) -> Conditions {
         (
             BLOCK_OTHER_NAME,
             is_read && block.is_some() && is_foreign_age && !model.shares_names,
+        ),
+        (
+            BLOCK_SAME_NAME,
+            is_read && starts_with_own && is_foreign_age && !model.shares_names,
         ),
         (
             BLOCK_OTHER_TEAM,

@@ -52,6 +52,7 @@ fn a_generated_block_reads_the_states_of_other_modules() {
     SOURCES.run_fixed(&[
         (17, coverage::BLOCK_OTHER_NAME),
         (6, coverage::BLOCK_OTHER_TEAM),
+        (186, coverage::BLOCK_SAME_NAME),
     ]);
 }
 

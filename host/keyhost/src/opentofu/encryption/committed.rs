@@ -22,6 +22,7 @@ use std::sync::Arc;
 use hcl::{Block, Body, Expression};
 use keyhost_config::Config;
 use keyhost_config::module::guard_files;
+use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
 use keyhost_policy::log::NoLog;
@@ -32,6 +33,7 @@ use super::targets::{AesGcm, Target, TofuMethod, targets};
 use crate::error::Result;
 use crate::keys::external_key_provider::names;
 use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::migration::Migration;
 use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::survey::Survey;
@@ -89,6 +91,34 @@ pub fn standalone(
         body = Body::from([Block::builder("terraform").add_block(encryption).build()]);
     }
     blocks::format(body)
+}
+
+impl KeyProviders<'_> {
+    /// Whether a remote state's metadata is not for the provider at `address`, but for that of
+    /// another method. The module that wrote the state may have used the same name for its method.
+    ///
+    /// The request must then succeed without a key, because `tofu` tries no fallback after an error.
+    #[doc(hidden)]
+    pub fn is_for_other_method(&self, address: &Address, stored: &StoredMetadata) -> bool {
+        let config = self.config;
+        let has_metadata = |provider: &Address| {
+            let mut blocks = config.providers_behind(provider).into_iter();
+            blocks.any(|block| {
+                config
+                    .metadata_key(&block)
+                    .is_ok_and(|key| stored.contains_key(key))
+            })
+        };
+
+        // Without a block of their own, remote states have the methods of `state`.
+        let mut methods = config
+            .targets()
+            .filter(|name| matches!(name, TargetName::Remote(_) | TargetName::State))
+            .flat_map(|name| config.target(&name))
+            .flat_map(|target| target.methods);
+        !has_metadata(address)
+            && methods.any(|named| named.method.key_provider().is_some_and(has_metadata))
+    }
 }
 
 /// Turns targets into key providers and methods that start `keyhost external`.
