@@ -65,8 +65,10 @@ pub(crate) fn start(Cli { global, command }: &Cli) {
     match command {
         Command::Team(team) => {
             advice.options.key = team.key.as_ref().map(ToString::to_string);
-            if let Some(file) = team.key_file().filter(|_| advice.global.config.is_none()) {
-                advice = advice.enter(crate::files::parent(file));
+            if advice.global.config.is_none()
+                && let Some(Ok(config)) = global.config_of_key_file(team)
+            {
+                advice = advice.enter(crate::files::parent(&config));
             }
             if let TeamCommand::Retire(retire) = &team.command {
                 advice.options.directories.clone_from(&retire.directories);

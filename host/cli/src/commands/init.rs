@@ -129,7 +129,11 @@ pub(super) fn protect(
     guards: &Guards,
     report: &mut String,
 ) -> anyhow::Result<()> {
-    lists::update(global, &guard::covered_directory(global), report)?;
+    if let Err(error) = lists::update(global, &guard::covered_directory(global), report) {
+        // The files that are written already must still be committed.
+        files::print(report.as_str())?;
+        return Err(error);
+    }
     *report += &guard::install_all(global, used_config, guards)?;
     Ok(())
 }

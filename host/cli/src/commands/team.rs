@@ -47,8 +47,8 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
     }
 
     let mut global = global.searching(search_for(team.key.as_ref()));
-    if let Some(file) = team.key_file() {
-        global.found_config = Some(global.find_config(files::parent(file))?);
+    if let Some(config) = global.config_of_key_file(team) {
+        global.found_config = Some(config?);
     }
     let global = &global;
     let edit = |change: &dyn Fn(&TeamKey<'_>) -> keyhost::Result<Outcome>| {

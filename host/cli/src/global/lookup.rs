@@ -21,6 +21,7 @@ use keyhost_config::workspace;
 use keyhost_secrets::message::{Message, message};
 
 use super::unwrap_config_error;
+use crate::cli::team::{Team, search_for};
 use crate::cli::{Global, Search};
 use crate::files;
 
@@ -41,7 +42,7 @@ impl Global {
     }
 
     /// The path of the configuration for `directory`.
-    pub(crate) fn find_config(&self, directory: &Path) -> keyhost::Result<PathBuf> {
+    pub(super) fn find_config(&self, directory: &Path) -> keyhost::Result<PathBuf> {
         if let Some(path) = self.named_config().or(self.found_config.clone()) {
             return Ok(path);
         }
@@ -58,6 +59,15 @@ impl Global {
         // Outside Git, the search may stop short of a file that is further up. Then say so.
         unit::refuse_unsearched_config(directory)?;
         Err(ConfigError::from(explain_missing_config(directory)).into())
+    }
+
+    /// The configuration for the `--key-file` of a `team` command, if it has that option.
+    pub(crate) fn config_of_key_file(&self, team: &Team) -> Option<keyhost::Result<PathBuf>> {
+        let directory = files::parent(team.key_file()?);
+        Some(
+            self.searching(search_for(team.key.as_ref()))
+                .find_config(directory),
+        )
     }
 
     /// These options, with the configuration that serves `tofu`'s request for the key `address`.
