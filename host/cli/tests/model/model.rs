@@ -290,6 +290,33 @@ impl Model {
         gaps
     }
 
+    /// The modules with a known location that has no state. Every backend here is local, so another
+    /// checkout may have that state, and `status --check` and `rekey` fail.
+    pub(crate) fn lacking_states(&self) -> Vec<usize> {
+        let lacks_state = |index: &usize| {
+            let module = &self.repository.modules[*index];
+            let is_known = |environment: &usize| match module.kind {
+                Kind::NoBackend => module.has_block(),
+                Kind::PartialBackend => {
+                    module.declared[*environment]
+                        || self.data[*index].environment == Some(*environment)
+                }
+                _ => true,
+            };
+            let has_state = |environment| {
+                let mut states = self.covered().into_iter();
+                states.any(|id| id.module == *index && id.environment == environment)
+            };
+            !(0..module.environments()).filter(is_known).all(has_state)
+        };
+        (0..self.data.len()).filter(lacks_state).collect()
+    }
+
+    /// Whether `status --check` and `rekey` fail, whatever the states that they find.
+    pub(crate) fn is_incomplete(&self) -> bool {
+        !self.gaps().is_empty() || !self.lacking_states().is_empty()
+    }
+
     /// The modules whose states cannot be located.
     pub(crate) fn unknown(&self) -> Vec<usize> {
         let is_unknown = |module: &usize| {

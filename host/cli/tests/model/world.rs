@@ -186,7 +186,7 @@ impl World {
         let refused = rekey.refused(model);
         // A command for one state does not search the other modules.
         let is_search = rekey.only.is_none();
-        let has_gaps = is_search && !model.gaps().is_empty();
+        let has_gaps = is_search && model.is_incomplete();
         if !has_gaps {
             let cause = refused.first().map(|(_, cause)| *cause);
             self.transcript.check_outcome(output.succeeded, cause)?;

@@ -10,6 +10,7 @@ const OTHER_ID: &str = "keyhost.team does not have";
 const NO_TEAM_ENTRY: &str = "missing metadata";
 // A write compares the readers before it decrypts, and a state with an `age` key lists others.
 const OTHER_READERS: &str = "refusing to change who can read";
+const OTHER_FILE: &str = "it has the key of keyhost.team";
 const UNLISTED: &str = "can read it, but is not in the key file";
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -37,6 +38,9 @@ pub(crate) enum Refusal {
     Diverged,
     /// For `rekey` and the checks: a module has no local state, so another checkout may have it.
     Absent,
+    /// For `retire`: the root's list has a line for a module that got its own key afterwards, and
+    /// that has no state.
+    Unreached,
     /// For `--without`: the person may be able to read or forge a state.
     Access,
 }
@@ -64,9 +68,13 @@ impl Cause for Refusal {
                 "anyone with access to the backend can read it",
             ],
             Self::Forged(Forgery::PublicKeys) => &[NO_TEAM_ENTRY, OTHER_READERS],
-            Self::Forged(Forgery::ParentKey) => {
-                &[NO_TEAM_ENTRY, OTHER_READERS, OTHER_ID, HIGHER_NUMBER]
-            }
+            Self::Forged(Forgery::ParentKey) => &[
+                NO_TEAM_ENTRY,
+                OTHER_READERS,
+                OTHER_ID,
+                HIGHER_NUMBER,
+                OTHER_FILE,
+            ],
             Self::Forged(Forgery::OwnTeam) => &[OTHER_ID],
             // The forger's recovery entry lists the forger, which `rekey` may notice first.
             Self::Forged(Forgery::SwappedRecovery | Forgery::CopiedMetadata) => {
@@ -80,6 +88,7 @@ impl Cause for Refusal {
             Self::UndecidedProvider => &["cannot tell which version has the current key of"],
             Self::Diverged => &["is not a valid update of the base key file"],
             Self::Absent => &["its backend is local, and this checkout lacks"],
+            Self::Unreached => &["no state was examined in a location of"],
             Self::Access => &["still has access"],
         }
     }

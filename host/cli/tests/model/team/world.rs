@@ -154,8 +154,9 @@ impl World {
     fn unlist_deleted(&self, model: &Model) -> Files {
         let repository = &model.repository;
         let mut before = Files::new();
-        for module in &model.deleted {
-            let team = repository.teams()[repository.modules[*module].team];
+        // The root's list also has the modules that got their own key afterwards.
+        let teams = |module| repository.teams().iter().map(move |team| (module, team));
+        for (module, team) in model.deleted.iter().flat_map(teams) {
             let directory = repository.directory(*module);
             let name = directory.trim_start_matches(&format!("{team}/"));
 

@@ -17,7 +17,7 @@ pub(super) fn check_status(model: &Model, sandbox: &Sandbox, output: &Output) ->
     let stale: Vec<_> = stale
         .map(|id| describe::state(&model.repository, id))
         .collect();
-    let must_fail = !stale.is_empty() || !model.gaps().is_empty();
+    let must_fail = !stale.is_empty() || model.is_incomplete();
     ensure!(
         stale.is_empty() || !output.succeeded,
         FalsePass,
@@ -51,7 +51,36 @@ pub(super) fn check_gaps(model: &Model, output: &Output) -> Checked {
             "{directory} is not reported as unknown"
         );
     }
+    check_absent_states(model, output)?;
     check_forms(model, output)
+}
+
+/// Checks that exactly the modules without a state are reported as lacking one.
+fn check_absent_states(model: &Model, output: &Output) -> Checked {
+    let lacking = model.lacking_states();
+    ensure!(
+        lacking.is_empty() || !output.succeeded,
+        FalsePass,
+        "exit code 0, but a local state is absent"
+    );
+
+    for (index, module) in model.repository.modules.iter().enumerate() {
+        let directory = module.directory();
+        let is_reported = output.stderr.lines().any(|line| {
+            line.starts_with(&format!("error: {directory}"))
+                && line.ends_with("may have a state that keyhost cannot find")
+        });
+        // Another gap, or a dependency that cannot be read, may take the place of this one.
+        let has_other_error =
+            model.is_blocked(index) || model.gaps().iter().any(|(other, _)| *other == index);
+        ensure!(
+            is_reported == lacking.contains(&index) || has_other_error,
+            WrongReport,
+            "whether {directory} lacks a state must be {}",
+            !is_reported
+        );
+    }
+    Ok(())
 }
 
 /// Checks the messages about the forms of a backend, and that their correct twins get none.

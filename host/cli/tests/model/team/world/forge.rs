@@ -44,9 +44,14 @@ impl World {
         }
     }
 
+    /// The backup goes too: the model assumes that whoever can read a state can read its backup.
     fn overwrite(&self, model: &Model, id: StateId, contents: &[u8]) {
         let path = self.state_path(model, id);
         fs::create_dir_all(path.parent().expect("a parent")).expect("create a directory");
+        let backup = path.with_extension("tfstate.backup");
+        if backup.exists() {
+            fs::remove_file(backup).expect("remove a backup");
+        }
         fs::write(path, contents).expect("write a state");
     }
 

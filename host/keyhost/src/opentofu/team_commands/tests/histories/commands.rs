@@ -66,7 +66,8 @@ impl Commands {
         let config = config.expect("configuration");
         let providers =
             KeyProviders::new(&config, Cache::none(), Arc::new(NoLog)).allow_retired(true);
-        command(&TeamKey::find(&providers, None).expect("a team key"))
+        let key = TeamKey::find(&providers, None).expect("a team key");
+        command(&key.allow_no_recovery(true))
     }
 
     fn check_out(&self, file: &Version) {
