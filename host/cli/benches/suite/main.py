@@ -12,6 +12,7 @@ import chart
 import go_provider
 import keys
 import languages
+import local_states
 import modules
 import plans
 import post_quantum
@@ -24,7 +25,7 @@ from report import machine, processor, with_sections
 
 PROGRAMS = ["keyhost", "terraform-provider-keyhost"]
 TOOLS = ["age", "age-keygen", "argon2", "bao", "go", "openssl", "ssh-keygen", "terragrunt", "tofu"]
-SECTIONS = ["plans", "components", "many states", "status", "keys", "large states", "programs"]
+SECTIONS = ["plans", "components", "many states", "local states", "status", "keys", "large states", "programs"]
 WITH_DIST = {"many states", "programs"}
 
 
@@ -105,6 +106,9 @@ def run(context: Context, names: list[str], guests: Path, peers: Path) -> dict[s
             case "many states":
                 plans.terragrunt(context, ways)
                 plans.many_plans(context, ways)
+            case "local states":
+                local_states.many(context, ways[setups.TEAM_SSH])
+                local_states.large(context, ways[setups.TEAM_SSH])
             case "status":
                 modules.compare(context, ways[setups.TEAM_SSH])
             case "keys":
