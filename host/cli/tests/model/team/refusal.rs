@@ -55,7 +55,11 @@ impl Refusal {
 impl Cause for Refusal {
     fn phrases(self) -> &'static [&'static str] {
         match self {
-            Self::NotMember => &["as any of its members", "as a member that stays"],
+            Self::NotMember => &[
+                "as any of its members",
+                "as a member that stays",
+                "are not authenticated",
+            ],
             Self::SelfRemoval => &["you cannot remove your own key"],
             Self::Newer => &[HIGHER_NUMBER],
             Self::Forked => &[OTHER_ID, HIGHER_NUMBER],

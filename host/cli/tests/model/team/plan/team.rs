@@ -51,9 +51,8 @@ impl Planner {
             // Verify against every version of every team's key file. Using the other team's
             // version as the base simulates a key file that was replaced entirely.
             let diverged = (!file.extends(other)).then_some(Refusal::Diverged);
-            // An unrelated file is refused without being unlocked.
-            let locked = self.membership(actor, team).filter(|_| other.team == team);
-            let refusal = locked.or(diverged);
+            // An invalid update is refused even if it cannot be unlocked.
+            let refusal = diverged.or(self.membership(actor, team));
             self.push(actor, Action::Verify { team, base }, refusal);
         }
     }
