@@ -615,7 +615,7 @@ impl Module<'_> {
             loaded: Arc::clone(&intent.loaded),
         };
         let run = || self.observe(workspace, &writing, &arguments, lock_timeout);
-        let (write, _) = watches.apply(&self.directory(), workspace, watch, run);
+        let (write, _) = watches.apply(&self.directory()?, workspace, watch, run);
         let write = write?;
 
         if write.refusals.changed_configuration {

@@ -68,7 +68,7 @@ impl Module<'_> {
 
         let run = || self.observe(workspace, &self.read_only(), &LIST, self.lock_timeout);
         let watches = &self.runner.agent().watches;
-        let (read, watch) = watches.apply(&self.directory(), workspace, Watch::Keep(None), run);
+        let (read, watch) = watches.apply(&self.directory()?, workspace, Watch::Keep(None), run);
         let read = read?;
 
         if let Some(Watch::Keep(Some(encrypted_data))) = watch

@@ -61,7 +61,7 @@ pub(super) fn take_snapshot(
     let watch = Watch::Record(None);
     let (snapshot, watch) = agent
         .watches
-        .apply(&module.directory(), workspace, watch, || {
+        .apply(&module.directory()?, workspace, watch, || {
             pull(module, workspace, &reading, lock_timeout, |read| {
                 read.error(READ_FAILED)
             })
@@ -200,7 +200,8 @@ fn load_constraints(
     for (number, (extension, constraint)) in constraints.iter().enumerate() {
         let name = format!("required_version_{number}.{extension}.json");
         let code = json!({ "terraform": { "required_version": constraint } });
-        fs::write(module.directory().join(name), code.to_string()).map_err(TofuError::temporary)?;
+        fs::write(module.directory()?.join(name), code.to_string())
+            .map_err(TofuError::temporary)?;
     }
 
     let pull = ["state", "pull", "-no-color"];

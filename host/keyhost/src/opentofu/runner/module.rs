@@ -15,10 +15,10 @@ mod first_read;
 mod observe;
 mod workspaces;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use keyhost_config::inputs::Inputs;
@@ -63,8 +63,10 @@ pub struct Module<'a> {
     pub(crate) lock_timeout: Duration,
     pub(crate) coverage: Coverage,
     pub(crate) rekey_progress: Mutex<RekeyProgress>,
-    /// `None` if `tofu` runs in the module itself.
-    pub(super) scratch: Option<Scratch>,
+    /// `None` if `tofu` runs in the module itself. Otherwise [`Self::scratch`] fills it.
+    scratch: Option<OnceLock<Scratch>>,
+    /// The unit of each workspace. A module that may write keeps none, and so notices an edit.
+    units: Option<Mutex<BTreeMap<String, Unit>>>,
     /// Empty unless `tofu` reads the real module's files.
     variables: Arc<Variables>,
     /// Why the backend lacks the credentials and options that the user's `tofu init` saved.
@@ -120,6 +122,7 @@ impl<'a> Module<'a> {
         keys: InitKeys,
     ) -> Result<Self> {
         let mut module = Self::uninitialized(runner, location, launch)?;
+        module.units = (keys == InitKeys::ReadOnly).then(Mutex::default);
 
         // Only `.terraform` names this location, and it may be left over from another branch.
         // keyhost could then work on the wrong state, so a failure is an error.
@@ -175,7 +178,7 @@ impl<'a> Module<'a> {
         }
     }
 
-    /// Chooses where `tofu` runs, and registers that directory with the agent.
+    /// Chooses where `tofu` runs.
     fn uninitialized(runner: Runner<'a>, location: Location, launch: Launch) -> Result<Self> {
         let site = &location.site;
         if site.backend.receives_plaintext() {
@@ -183,13 +186,10 @@ impl<'a> Module<'a> {
             return Err(UnitError::PlaintextBackend { kind }.into());
         }
 
-        let scratch = if migration_needs_module(&runner, &site.working) {
-            None
-        } else {
-            Some(Scratch::new(site)?)
-        };
+        let runs_in_place = migration_needs_module(&runner, &site.working);
         let mut module = Self {
-            scratch,
+            scratch: (!runs_in_place).then(OnceLock::new),
+            units: None,
             variables: Arc::default(),
             unconfirmed: None,
             empty: Mutex::default(),
@@ -202,8 +202,8 @@ impl<'a> Module<'a> {
             location,
             launch,
         };
-        module.register();
-        if module.runs_in_place() {
+        if runs_in_place {
+            module.register(module.location.site.working.clone());
             module.variables = Arc::new(Variables::of(&module)?);
         }
         Ok(module)
@@ -217,7 +217,8 @@ impl<'a> Module<'a> {
         } else {
             Scratch::without_backend(&site.working)?
         };
-        site.backend = Backend::implicit(&scratch.module());
+        let directory = scratch.module();
+        site.backend = Backend::implicit(&directory);
 
         let module = Self {
             runner: self.runner.clone(),
@@ -225,7 +226,8 @@ impl<'a> Module<'a> {
             launch: self.launch.clone(),
             lock_timeout: self.lock_timeout,
             coverage: self.coverage,
-            scratch: Some(scratch),
+            scratch: Some(scratch.into()),
+            units: None,
             variables: self.variables.clone(),
             unconfirmed: None,
             empty: Mutex::default(),
@@ -233,11 +235,11 @@ impl<'a> Module<'a> {
             needs_init: Mutex::default(),
             rekey_progress: Mutex::default(),
         };
-        module.register();
+        module.register(directory);
 
         // A mirror overrides the module's `backend` block, which takes a `tofu init`. The other
         // kind of scratch module has no such block.
-        if let Some(mirror) = &module.scratch
+        if let Some(mirror) = module.existing_scratch()
             && mirror.is_mirror
         {
             module.initialize(InitKeys::None)?;
@@ -250,13 +252,31 @@ impl<'a> Module<'a> {
         Ok(module)
     }
 
-    /// Tells the agent which location a `tofu` in this module's directory works on. A
+    /// The scratch module, unless `tofu` runs in place. It is created on first use, because a local
+    /// state may never need it.
+    pub(super) fn scratch(&self) -> Result<Option<&Scratch>> {
+        let Some(slot) = &self.scratch else {
+            return Ok(None);
+        };
+        if slot.get().is_none() {
+            let created = Scratch::new(&self.location.site)?;
+            slot.get_or_init(|| {
+                self.register(created.module());
+                created
+            });
+        }
+        Ok(slot.get())
+    }
+
+    pub(super) fn existing_scratch(&self) -> Option<&Scratch> {
+        self.scratch.as_ref()?.get()
+    }
+
+    /// Tells the agent which location a `tofu` in `directory` works on. A
     /// directory has one entry, so only one location of a module can be open in place at a time.
-    fn register(&self) {
+    fn register(&self, directory: PathBuf) {
         let sites = &self.runner.agent().resolver.scratch;
-        sites
-            .lock()
-            .insert(self.directory(), self.location.site.clone());
+        sites.lock().insert(directory, self.location.site.clone());
     }
 
     /// Whether the module only shares a repository with keyhost's modules, and does not use
@@ -282,9 +302,10 @@ impl<'a> Module<'a> {
 
     /// Whether `tofu` reads the real module's files, there or in a mirror.
     pub(crate) fn has_module_code(&self) -> bool {
-        self.scratch
-            .as_ref()
-            .is_none_or(|scratch| scratch.is_mirror)
+        self.runs_in_place()
+            || self
+                .existing_scratch()
+                .is_some_and(|scratch| scratch.is_mirror)
     }
 
     /// Sets how long [`Module::status`] waits for the lock in a backend that locks a state even for
@@ -298,7 +319,7 @@ impl<'a> Module<'a> {
     /// Runs a command that was prepared for the default workspace, but needs no state.
     fn run_for_backend(&self, command: &mut Command, stdout: Stdio) -> Result<Finished> {
         let finished = process::run(command, stdout)?.redacting(self.secrets());
-        self.take_refusals(&self.directory(), workspace::DEFAULT)?;
+        self.take_refusals(&self.directory()?, workspace::DEFAULT)?;
         Ok(finished)
     }
 
@@ -314,7 +335,7 @@ impl<'a> Module<'a> {
 
         // If the wrapper set `TF_DATA_DIR`, `init` has saved keyhost's temporary `-plugin-dir` in
         // the user's data directory.
-        if let Some(scratch) = &self.scratch {
+        if let Some(scratch) = self.existing_scratch() {
             scratch.remove_plugin_path(&overridden.data_directory);
         }
         Err(self.wrapper_error(overridden.setting))
@@ -351,8 +372,18 @@ impl<'a> Module<'a> {
     }
 
     pub(crate) fn unit(&self, workspace: &str) -> Result<Unit> {
+        let known = || self.units.as_ref()?.lock().get(workspace).cloned();
+        if let Some(unit) = known() {
+            return Ok(unit);
+        }
+
         let resolver = &self.runner.agent().resolver;
-        resolver.resolve_site(&resolver.lookup, self.location.site.clone(), workspace)
+        let unit =
+            resolver.resolve_site(&resolver.lookup, self.location.site.clone(), workspace)?;
+        if let Some(units) = &self.units {
+            units.lock().insert(workspace.to_owned(), unit.clone());
+        }
+        Ok(unit)
     }
 
     /// The settings for reading only: `tofu` decrypts with the configured methods and those of the
@@ -375,11 +406,11 @@ impl<'a> Module<'a> {
     }
 
     /// The directory in which `tofu` runs.
-    pub(crate) fn directory(&self) -> PathBuf {
-        match &self.scratch {
+    pub(crate) fn directory(&self) -> Result<PathBuf> {
+        Ok(match self.scratch()? {
             Some(scratch) => scratch.module(),
             None => self.location.site.working.clone(),
-        }
+        })
     }
 
     /// A command that needs no state.
@@ -420,7 +451,7 @@ impl<'a> Module<'a> {
         if !self.has_module_code() {
             encryption.scope = scope;
         }
-        let mut command = self.command_in(self.scratch.as_ref(), workspace, encryption)?;
+        let mut command = self.command_in(self.scratch()?, workspace, encryption)?;
 
         let words = arguments.iter().take_while(|word| !word.starts_with('-'));
         let (subcommand, rest) = arguments.split_at(words.count());
@@ -475,11 +506,13 @@ impl<'a> Module<'a> {
 impl Drop for Module<'_> {
     fn drop(&mut self) {
         let agent = self.runner.agent();
-        let directory = self.directory();
-        agent.resolver.scratch.lock().remove(&directory);
-        // A scratch directory is deleted with the module, and its records go with it.
-        if self.scratch.is_some() {
-            agent.journal.forget(&directory);
+        let sites = &agent.resolver.scratch;
+        if self.runs_in_place() {
+            sites.lock().remove(&self.location.site.working);
+        } else if let Some(scratch) = self.existing_scratch() {
+            sites.lock().remove(&scratch.module());
+            // A scratch directory is deleted with the module, and its records go with it.
+            agent.journal.forget(&scratch.module());
         }
     }
 }

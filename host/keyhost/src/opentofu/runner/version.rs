@@ -13,7 +13,7 @@ use crate::paths::module_name;
 /// Warns if the two versions differ. This starts `tofu` twice, so call it only if something
 /// suggests a difference.
 pub(crate) fn warn_about_other_version(module: &Module<'_>) {
-    if let Some(scratch) = &module.scratch
+    if let Some(scratch) = module.existing_scratch()
         && let Some(own) = version(module, None)
         && let Some(used) = version(module, Some(scratch))
         && used != own

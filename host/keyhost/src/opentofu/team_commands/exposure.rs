@@ -33,6 +33,8 @@ use crate::paths::{canonical, directory_of, shown};
 pub struct Exposures {
     /// The key files below each directory that was searched.
     searched: BTreeMap<PathBuf, Vec<(PathBuf, Contents)>>,
+    /// The result for each key file.
+    checked: BTreeMap<PathBuf, Option<Message>>,
     is_quick: bool,
 }
 
@@ -56,6 +58,10 @@ impl Exposures {
         team: &TeamStatus,
         warn: impl FnOnce(Message),
     ) -> Result<Option<Message>> {
+        if let Some(found) = self.checked.get(&team.path) {
+            return Ok(found.clone());
+        }
+
         let own = KeyFile::read(&team.path)?.contents;
         let files = self
             .searched
@@ -65,7 +71,9 @@ impl Exposures {
                 read_all(top, &ignored.unwrap_or_default(), warn)
             });
         // `files` includes the state's own key file, which has no outsiders compared with itself.
-        Ok(exposure(&team.path, &own, files))
+        let found = exposure(&team.path, &own, files);
+        self.checked.insert(team.path.clone(), found.clone());
+        Ok(found)
     }
 }
 

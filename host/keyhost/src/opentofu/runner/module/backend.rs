@@ -85,7 +85,7 @@ impl Module<'_> {
     }
 
     pub(super) fn initialize(&self, keys: InitKeys) -> Result<()> {
-        let Some(scratch) = &self.scratch else {
+        let Some(scratch) = self.scratch()? else {
             return self.initialize_in_place();
         };
 

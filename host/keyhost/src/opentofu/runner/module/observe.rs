@@ -139,13 +139,13 @@ impl Module<'_> {
             method: None,
             failure: None,
             neighbour_advice: None,
-            refusals: self.take_refusals(&self.directory(), workspace)?,
+            refusals: self.take_refusals(&self.directory()?, workspace)?,
         };
 
         let journal = &self.runner.agent().journal;
         // `tofu` may read the state several times, and the latest event of each kind is kept. A key
         // provider that finds no metadata of its own reports an empty set, which says nothing.
-        for event in journal.take_events_of(&self.directory(), workspace) {
+        for event in journal.take_events_of(&self.directory()?, workspace) {
             if event.target != TargetName::State {
                 continue;
             }
@@ -217,8 +217,8 @@ impl Module<'_> {
         let mut has_retried_interrupt = false;
         loop {
             // Discard the records of any earlier command or attempt.
-            journal.take_events_of(&self.directory(), workspace);
-            self.take_refusals(&self.directory(), workspace)?;
+            journal.take_events_of(&self.directory()?, workspace);
+            self.take_refusals(&self.directory()?, workspace)?;
 
             // Only these two commands print data that callers need. Others may write the state, and
             // a broken pipe could kill them midway if this process died first.
@@ -259,16 +259,15 @@ impl Module<'_> {
             return Some(fs::metadata(path).ok()?.len());
         }
 
+        let key = (self.directory().ok()?, workspace.to_owned());
         let activity = self.runner.agent().journal.activity.lock();
-        activity
-            .get(&(self.directory(), workspace.to_owned()))?
-            .state_size
+        activity.get(&key)?.state_size
     }
 
     /// Fails if the agent has had no request for this workspace. Call it after running `tofu`, to
     /// detect a program that ignores `TF_ENCRYPTION`.
     pub(crate) fn require_key_request(&self, workspace: &str) -> Result<()> {
-        let key = (self.directory(), workspace.to_owned());
+        let key = (self.directory()?, workspace.to_owned());
         if !self
             .runner
             .agent()
