@@ -184,14 +184,19 @@ impl World {
         let data = self.data_files(model);
         let output = self.shell(&commands::rekey(&model.repository, rekey));
         let refused = rekey.refused(model);
-        // A command for one state does not search the other modules.
-        let is_search = rekey.only.is_none();
-        let has_gaps = is_search && model.is_incomplete();
-        if !has_gaps {
-            let cause = refused.first().map(|(_, cause)| *cause);
-            self.transcript.check_outcome(output.succeeded, cause)?;
+        match rekey.only {
+            None if model.is_incomplete() => {}
+            // A command for one state reports only the gaps of its module, apart from a wildcard.
+            only => {
+                let gap = model.gaps().into_iter().find(|(module, cause)| {
+                    only.is_some_and(|id| id.module == *module) && *cause != Refusal::Wildcard
+                });
+                let cause = gap.map(|(_, cause)| cause);
+                let cause = cause.or(refused.first().map(|(_, cause)| *cause));
+                self.transcript.check_outcome(output.succeeded, cause)?;
+            }
         }
-        if is_search {
+        if rekey.only.is_none() {
             report::check_gaps(model, &output)?;
             for (_, cause) in model.gaps() {
                 self.transcript.check_cause(cause)?;
