@@ -10,7 +10,7 @@ const OTHER_ID: &str = "keyhost.team does not have";
 const NO_TEAM_ENTRY: &str = "missing metadata";
 // A write compares the readers before it decrypts, and a state with an `age` key lists others.
 const OTHER_READERS: &str = "refusing to change who can read";
-const OTHER_FILE: &str = "it has the key of keyhost.team";
+const OTHER_FILE: &str = "keyhost.team, whose members are";
 const UNLISTED: &str = "can read it, but is not in the key file";
 
 #[derive(Clone, Copy, Debug, PartialEq)]
