@@ -70,26 +70,27 @@ impl Inventory<'_> {
         // A list that a subdirectory began would lack the key file's other modules.
         let top = canonical(top);
         let is_root = repository(&top).is_none_or(|root| root == top);
-        for (key_file, destinations) in by_key_file {
-            let path = StateList::path_of(&key_file);
+        for (key_file, destinations) in &by_key_file {
+            let path = StateList::path_of(key_file);
             let is_new = !path.exists();
             if is_new {
                 if !is_root && !key_file.starts_with(&top) {
                     continue;
                 }
-                refuse_abandoned_list(&lookup.tree(), &path)?;
-                StateList::create(&key_file)?;
+                let located = Vec::from_iter(by_key_file.values().flatten());
+                refuse_abandoned_list(&lookup.tree(), &path, &located)?;
+                StateList::create(key_file)?;
             }
 
             let add_all = |list: &mut StateList| {
-                for destination in &destinations {
+                for destination in destinations {
                     list.add(destination);
                 }
                 if !list.text.records().all(|record| list.has_module(record)) {
                     follow_state_files(list, &lookup.tree(), &modules);
                 }
             };
-            if StateList::edit(&key_file, Conflicts::KeepBothSides, add_all)? || is_new {
+            if StateList::edit(key_file, Conflicts::KeepBothSides, add_all)? || is_new {
                 known.changed.insert(path);
             }
         }
@@ -185,14 +186,19 @@ impl Inventory<'_> {
     }
 }
 
-/// Refuses a `new` list while another has lines but no key file. That file has probably moved, and
-/// the new list would lack the locations that only a write has shown.
-fn refuse_abandoned_list(tree: &Tree, new: &Path) -> Result<()> {
+/// Refuses a `new` list while another has no key file, and a line that is not among the `located`.
+/// That file has probably moved, and the new list would lack a location that only a write has shown.
+fn refuse_abandoned_list(tree: &Tree, new: &Path, located: &[&Destination]) -> Result<()> {
+    let has_other_line = |list: &StateList| {
+        let known = Vec::from_iter(located.iter().map(|destination| list.record(destination)));
+        list.text.records().any(|record| !known.contains(record))
+    };
+
     let lists = tree.files(|name| name.ends_with(".team.states"));
     for key_file in lists.map(|list| list.with_extension("")) {
         if !key_file.exists()
             && let Some(list) = StateList::read(&key_file)?
-            && list.text.records().next().is_some()
+            && has_other_line(&list)
         {
             return Err(refused(message!(
                 "{} lists states, but has no key file beside it",
