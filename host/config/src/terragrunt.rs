@@ -1,6 +1,6 @@
 //! Answers questions about Terragrunt's files without evaluating them: how many dependencies a file
-//! declares, whether a unit has a source, and whether Terragrunt encrypts its state. A *unit* is a directory with a
-//! `terragrunt.hcl` and its own state.
+//! declares, whether a unit has a source, and whether Terragrunt encrypts its state. A *unit* is a
+//! directory with a `terragrunt.hcl` and its own state.
 //!
 //! Units that depend on each other share download directories, so keyhost must not run them at the
 //! same time. It gets the dependencies from `terragrunt find`, which silently omits some. keyhost
@@ -73,15 +73,23 @@ pub fn encryption_method(directory: &Path) -> Option<&'static str> {
 pub fn has_source(directory: &Path) -> bool {
     let bodies = with_included(directory).unwrap_or_default();
     let mut blocks = bodies.iter().flat_map(|body| body.blocks("terraform"));
-    blocks.any(|block| block.body.attribute("source").is_some())
+    let source = blocks.find_map(|block| block.body.attribute("source"));
+    source.is_some_and(|source| {
+        let source = &source.value.expression;
+        !source.is_null() && source.as_str().map(Path::new) != Some(Path::new("."))
+    })
 }
 
-/// A unit's file, and then those that it includes by name.
+/// A unit's file, and then those that it includes by name, and merges.
 fn with_included(directory: &Path) -> Option<Vec<Body>> {
     let parse = |path: &Path| native::parse(&read(path).ok()?, Layout::unknown()).ok();
     let unit = parse(&directory.join(UNIT_FILE))?;
     let included: Vec<Body> = unit
         .blocks("include")
+        .filter(|block| {
+            let strategy = block.body.attribute("merge_strategy");
+            strategy.is_none_or(|it| it.value.expression.as_str() != Some("no_merge"))
+        })
         .filter_map(|block| block.body.attribute("path"))
         .filter_map(|path| included_file(directory, &path.value.expression))
         .filter_map(|path| parse(&path))
