@@ -1,12 +1,12 @@
 //! Finds what the branches that `HEAD` has not merged have done to a file.
 
 use std::ffi::OsStr;
-use std::path::Path;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
 
 use keyhost_secrets::message::Message;
 
 use super::{object_name, output, try_output, worktree};
-use crate::paths::directory_of;
 
 /// A file as Git would check it out. It is empty where a commit lacks it.
 pub(crate) struct Change {
@@ -18,16 +18,15 @@ pub(crate) struct Change {
 
 /// The changes to an absolute path on the local and the fetched branches.
 pub(crate) fn unmerged_changes(file: &Path) -> Result<Vec<Change>, Message> {
-    let directory = directory_of(file);
-    let name = file.file_name().unwrap_or_default();
-    if worktree(file).is_none() {
+    let Some(directory) = worktree(file) else {
         return Ok(Vec::new());
-    }
+    };
+    let name = file.strip_prefix(directory).unwrap_or(file).as_os_str();
 
     // `--ignore-missing` is for a `HEAD` that has no commit yet.
     let list = "--literal-pathspecs rev-list --ignore-missing --full-history --branches --remotes ^HEAD --";
     let arguments = Vec::from_iter(list.split(' ').map(OsStr::new).chain([name]));
-    let commits = output(&directory, &arguments)?;
+    let commits = output(directory, &arguments)?;
     if commits.is_empty() {
         return Ok(Vec::new());
     }
@@ -38,7 +37,7 @@ pub(crate) fn unmerged_changes(file: &Path) -> Result<Vec<Change>, Message> {
     let mut arguments = vec!["for-each-ref", format];
     arguments.extend(commits.lines().flat_map(|commit| ["--contains", commit]));
     arguments.extend(["refs/heads", "refs/remotes"]);
-    let branches = output(&directory, &arguments)?;
+    let branches = output(directory, &arguments)?;
 
     let mut changes = Vec::new();
     for line in String::from_utf8_lossy(&branches).lines() {
@@ -46,17 +45,35 @@ pub(crate) fn unmerged_changes(file: &Path) -> Result<Vec<Change>, Message> {
             continue;
         };
 
-        let before = match try_output(&directory, &["merge-base", "HEAD", commit]) {
-            Some(base) => read(&directory, String::from_utf8_lossy(&base).trim(), name)?,
+        let before = match try_output(directory, &["merge-base", "HEAD", commit]) {
+            Some(base) => read(directory, String::from_utf8_lossy(&base).trim(), name)?,
             None => Vec::new(),
         };
         changes.push(Change {
             branch: branch.to_owned(),
             before,
-            after: read(&directory, commit, name)?,
+            after: read(directory, commit, name)?,
         });
     }
     Ok(changes)
+}
+
+/// The files that match `pattern`, and that those branches have edited in the worktree of the
+/// absolute `path`.
+pub(crate) fn edited_files(path: &Path, pattern: &str) -> Result<Vec<PathBuf>, Message> {
+    let Some(top) = worktree(path) else {
+        return Ok(Vec::new());
+    };
+
+    let log = "log --no-show-signature --format= --name-only -z --no-renames --diff-filter=M";
+    let commits = "--ignore-missing --full-history --branches --remotes ^HEAD --";
+    let arguments = Vec::from_iter(log.split(' ').chain(commits.split(' ')).chain([pattern]));
+    let names = output(top, &arguments)?;
+
+    let names = names.split(|byte| *byte == 0).filter(|it| !it.is_empty());
+    Ok(names
+        .map(|name| top.join(OsStr::from_bytes(name)))
+        .collect())
 }
 
 fn read(directory: &Path, commit: &str, name: &OsStr) -> Result<Vec<u8>, Message> {

@@ -4,6 +4,9 @@
 //! file's [list](StateList), and for each line that an unmerged branch adds. A location without a
 //! state does not count: its settings may be mistyped, the backend may hide the state from this
 //! user, or a first apply may be about to write it.
+//!
+//! A key file may have moved since a branch was created, whose lines then go into the *former list*.
+//! Nothing says which key file such a list had, so it counts for each one nearby.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -14,7 +17,7 @@ use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::shown_text::sanitize;
 
 use super::key_files::Found;
-use crate::error::Result;
+use crate::error::{Error, Result, failure};
 use crate::git;
 use crate::keys::team::file::KeyFile;
 use crate::keys::team::metadata::GenerationRef;
@@ -74,12 +77,48 @@ impl Reached {
             return nested;
         }
 
-        self.missed_lines(key_file, is_revoked)
-            .unwrap_or_else(|error| vec![error.explain()])
+        let in_all_lists = || -> Result<Vec<Message>> {
+            let own = StateList::require(key_file)?;
+            let mut missed = self.missed_lines(key_file, &own, is_revoked)?;
+            for former in self.former_lists(&own)? {
+                missed.extend(self.missed_lines(key_file, &former, is_revoked)?);
+            }
+            Ok(missed)
+        };
+        in_all_lists().unwrap_or_else(|error| vec![error.explain()])
     }
 
-    fn missed_lines(&self, key_file: &Path, is_revoked: bool) -> Result<Vec<Message>> {
-        let list = StateList::require(key_file)?;
+    /// The lists without a key file, in or above a searched directory. One that only other branches
+    /// still have is empty.
+    fn former_lists(&self, own: &StateList) -> Result<Vec<StateList>> {
+        let edited = git::branches::edited_files(&own.path, "*.team.states")
+            .map_err(|cause| unreadable_branches(own, &cause))?;
+
+        let mut paths = BTreeSet::new();
+        for (top, lookup) in &self.directories {
+            let tree = lookup.tree();
+            let present = tree.files(|name| name.ends_with(".team.states"));
+            paths.extend(present.chain(edited.clone()).filter(|path| {
+                let directory = path.parent().unwrap_or(path);
+                !has_key_file(path)
+                    && (directory.starts_with(top) || top.starts_with(directory))
+                    && !lookup.excludes(directory)
+            }));
+        }
+
+        let read = |path: &PathBuf| match StateList::read(&path.with_extension(""))? {
+            Some(list) => Ok(list),
+            None => StateList::parse(path, b"", Conflicts::Refuse),
+        };
+        paths.iter().map(read).collect()
+    }
+
+    fn missed_lines(
+        &self,
+        key_file: &Path,
+        list: &StateList,
+        is_revoked: bool,
+    ) -> Result<Vec<Message>> {
         let name = shown(&list.path);
 
         // A state of another workspace's key says nothing about this key's states in its location.
@@ -92,20 +131,18 @@ impl Reached {
             .collect();
         let is_missed = |record: &Record| match record.digest {
             None => !is_revoked,
-            Some(_) => {
-                !examined.contains(&record.digest) && !self.has_file(key_file, &list, record)
-            }
+            Some(_) => !examined.contains(&record.digest) && !self.has_file(key_file, list, record),
         };
 
         let mut missed = Vec::new();
         for (number, record) in list.text.numbered().filter(|(_, line)| is_missed(line)) {
             missed.push(message!(
                 "{name}:{number}: ",
-                then = self.describe(&list, record)
+                then = self.describe(list, record)
             ));
         }
 
-        for (branch, record) in unmerged_records(&list)? {
+        for (branch, record) in unmerged_records(list)? {
             if is_missed(&record) {
                 missed.push(message!(
                     "the branch {} adds a location of {} to {name}, whose state was not examined",
@@ -195,22 +232,31 @@ impl Reached {
     }
 }
 
+fn has_key_file(list: &Path) -> bool {
+    list.with_extension("").exists()
+}
+
+fn unreadable_branches(list: &StateList, cause: &Message) -> Error {
+    let name = shown(&list.path);
+    failure(message!(
+        "cannot read {name} on other branches",
+        cause = cause
+    ))
+}
+
 /// The lines that unmerged branches have added, and that the checkout lacks.
 fn unmerged_records(list: &StateList) -> Result<Vec<(String, Record)>> {
     let own: BTreeSet<_> = list.text.records().collect();
-    let changes = git::branches::unmerged_changes(&list.path).map_err(|cause| {
-        let name = shown(&list.path);
-        crate::error::failure(message!(
-            "cannot read {name} on other branches",
-            cause = cause
-        ))
-    })?;
+    let mut changes = git::branches::unmerged_changes(&list.path)
+        .map_err(|cause| unreadable_branches(list, &cause))?;
+    // A branch that has begun a list without a key file here has a key file of its own.
+    changes.retain(|change| !change.before.is_empty() || has_key_file(&list.path));
 
     let mut added = Vec::new();
     for change in changes {
         let parse = |bytes: &[u8]| {
             StateList::parse(&list.path, bytes, Conflicts::KeepBothSides).map_err(|error| {
-                crate::error::failure(message!(
+                failure(message!(
                     "cannot read the list of states on the branch {}",
                     sanitize(&change.branch),
                     cause = error.explain().without_help(),
