@@ -157,6 +157,17 @@ impl Config {
         Ok(decoded)
     }
 
+    /// Whether an attribute has the same value in both configurations. `false` if either lacks it,
+    /// or cannot evaluate it.
+    #[doc(hidden)]
+    pub fn has_same_attribute(&self, other: &Self, address: &Address, name: &str) -> bool {
+        let value = |config: &Self| {
+            let attribute = config.attribute(address, name)?;
+            config.evaluator().evaluate(&attribute.value).ok()
+        };
+        value(other).is_some_and(|theirs| value(self) == Some(theirs))
+    }
+
     /// The text of a block's selected attributes and of the local values that they use, as sorted
     /// lines of `NAME=EXPRESSION` without white space. Stored metadata has a digest of this.
     #[doc(hidden)]

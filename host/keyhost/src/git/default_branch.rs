@@ -15,7 +15,7 @@ use keyhost_config::lookup::relative;
 use keyhost_secrets::message::{Message, message, shell_word};
 use keyhost_secrets::shown_text;
 
-use super::{output, run, stdout, worktree};
+use super::{output, run, stdout, try_output, worktree};
 
 const RECORDED: &str = "origin/HEAD";
 const USUAL: [&str; 5] = [
@@ -167,6 +167,16 @@ impl DefaultBranch {
             unfetched(&history, &format!("git log {} -- {file}", self.name))
         })?;
         Ok(!commit.is_empty())
+    }
+
+    /// The branch as `HEAD` last merged it, if the clone has that commit.
+    pub(crate) fn merge_base(&self) -> Option<Self> {
+        let commit = try_output(&self.top, &["merge-base", "HEAD", &self.commit])?;
+        Some(Self {
+            name: self.name,
+            commit: String::from_utf8_lossy(&commit).trim().to_owned(),
+            top: self.top.clone(),
+        })
     }
 
     pub(crate) fn is_shallow(&self) -> bool {

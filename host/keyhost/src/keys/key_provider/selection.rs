@@ -188,7 +188,7 @@ fn is_third_party(providers: &KeyProviders<'_>, address: &Address) -> bool {
 }
 
 /// Whether a block has the built-in type `aws_kms`, and names its key by an alias.
-fn is_alias(providers: &KeyProviders<'_>, address: &Address) -> bool {
+pub(crate) fn is_alias(providers: &KeyProviders<'_>, address: &Address) -> bool {
     let is_alias = |id: Value| id.as_str().is_some_and(|id| id.starts_with("alias/"));
     address.kind() == "aws_kms"
         && providers.blocks.registered(address).is_some()

@@ -21,7 +21,10 @@ use super::key_lists::MAXIMUM_SIZE;
 use super::{Compared, cannot_compare, require_merged};
 use crate::git::default_branch::{DefaultBranch, Entry};
 use crate::keys::key_provider::KeyProviders;
-use crate::keys::key_provider::selection::naming_attributes;
+use crate::keys::key_provider::selection::{is_alias, naming_attributes};
+
+/// The attributes that name an AWS alias. The login also chooses the account, but is not compared.
+const ALIAS_ATTRIBUTES: &[&str] = &["kms_key_id", "encryption_context", "region"];
 
 /// The checkout's configuration file.
 pub(super) struct OwnConfig<'a> {
@@ -30,7 +33,6 @@ pub(super) struct OwnConfig<'a> {
     providers: &'a KeyProviders<'a>,
     /// The configuration without `TF_ENCRYPTION`.
     config: &'a Config,
-    blocks: BTreeSet<Address>,
 }
 
 impl<'a> OwnConfig<'a> {
@@ -47,30 +49,46 @@ impl<'a> OwnConfig<'a> {
             path,
             providers,
             config,
-            blocks,
         })
     }
 
     /// `entry` is the branch's file at the same path, if it has one.
     pub(super) fn compare(&self, branch: &DefaultBranch, entry: Option<&Entry>) -> Compared {
-        if let Some(entry) = entry {
-            let bytes = branch.read(entry).map_err(cannot_compare)?;
-            let is_unchanged = file::read(&self.path, MAXIMUM_SIZE).is_ok_and(|own| *own == bytes);
-            if is_unchanged
+        let name = shown_text::path(&relative(&self.path));
+        let Some(entry) = entry else {
+            let refusal = message!(
+                "the remote's default branch has moved or deleted {name}, but this checkout has not",
+                cause = "its modules may have another key there"
+            );
+            return require_merged(branch, &self.path, refusal);
+        };
+
+        let bytes = branch.read(entry).map_err(cannot_compare)?;
+        if file::read(&self.path, MAXIMUM_SIZE).is_ok_and(|own| *own == bytes) {
+            return Ok(());
+        }
+
+        // If the branch still has the key of the merge base, the change is this checkout's own.
+        if let Some(theirs) = self.load(&bytes)
+            && (self.have_same_key(self.config, &theirs)
                 || self
-                    .load(&bytes)
-                    .is_some_and(|theirs| self.has_key_of(&theirs))
-            {
-                return Ok(());
-            }
+                    .load_merge_base(branch)
+                    .is_some_and(|base| self.have_same_key(&base, &theirs)))
+        {
+            return Ok(());
         }
 
         let refusal = message!(
-            "the remote's default branch does not use the key of this checkout's {}",
-            shown_text::path(&relative(&self.path)),
+            "the remote's default branch does not use the key of this checkout's {name}",
             cause = "people whom it has shut out could read what this checkout writes"
         );
         require_merged(branch, &self.path, refusal)
+    }
+
+    fn load_merge_base(&self, branch: &DefaultBranch) -> Option<Config> {
+        let base = branch.merge_base()?;
+        let entry = base.entries(&[&self.path]).ok()?.pop()?;
+        self.load(&base.read(&entry).ok()?)
     }
 
     /// The name of the copy ends like the original's, which decides its syntax.
@@ -80,23 +98,36 @@ impl<'a> OwnConfig<'a> {
         self.config.load_for_comparison(copy.path()).ok()
     }
 
-    fn has_key_of(&self, theirs: &Config) -> bool {
-        let own = self.config;
+    fn have_same_key(&self, one: &Config, other: &Config) -> bool {
         let names_same_key = |address: &Address| {
-            let names = naming_attributes(self.providers, address).unwrap_or_default();
-            // Recipients may be added, and `key_lists` notices one that is removed.
-            let is_compared = |name: &str| names.contains(&name) && name != "recipients";
-            let mut variables = names
-                .iter()
-                .filter(|name| is_compared(name))
-                .flat_map(|name| own.attribute_variables(address, name))
-                .flatten();
+            let names = if is_alias(self.providers, address) {
+                ALIAS_ATTRIBUTES
+            } else {
+                naming_attributes(self.providers, address).unwrap_or_default()
+            };
 
-            own.source_text(address, is_compared) == theirs.source_text(address, is_compared)
-                && !variables.any(|name| own.has_other_value(&name, theirs))
+            // Recipients may be added, and `key_lists` notices one that is removed.
+            let mut compared = names.iter().filter(|name| **name != "recipients");
+            compared.all(|name| {
+                has_same_expression(one, other, address, name)
+                    || one.has_same_attribute(other, address, name)
+            })
         };
-        blocks(theirs).as_ref() == Some(&self.blocks) && self.blocks.iter().all(names_same_key)
+        blocks(one).is_some_and(|own| {
+            blocks(other).as_ref() == Some(&own) && own.iter().all(names_same_key)
+        })
     }
+}
+
+/// The branch's copy gets no secret, and lacks the files beside it, so it may have no value to compare.
+fn has_same_expression(one: &Config, other: &Config, address: &Address, name: &str) -> bool {
+    let text = |config: &Config| config.source_text(address, |attribute| attribute == name);
+    let differs = |variable: &String| {
+        other.variable_origin(variable).is_some() && one.has_other_value(variable, other)
+    };
+
+    let variables = one.attribute_variables(address, name).unwrap_or_default();
+    text(one) == text(other) && !variables.iter().any(differs)
 }
 
 /// The blocks behind the key of new states. There are none for `unencrypted`.
