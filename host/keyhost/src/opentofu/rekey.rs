@@ -334,9 +334,15 @@ impl Module<'_> {
         module.require_encryption(workspace, goal)?;
         let checked = check(&snapshot)?;
 
-        // The `Write` does not matter: a copy that `tofu` left unchanged passes `read_back` only if
-        // it has the goal's encryption already.
-        module.write(workspace, intent, &snapshot, lock_timeout)?;
+        // Ctrl-C can make `tofu` empty the copy, and the repeated command then finds no state.
+        let write = module.write(workspace, intent, &snapshot, lock_timeout)?;
+        if matches!(write, Write::NoState) && terminal::is_interrupted() {
+            return Err(failure(
+                "tofu was interrupted, so the state was left unchanged",
+            ));
+        }
+
+        // A copy that `tofu` left unchanged passes only if it has the goal's encryption already.
         module
             .read_back(workspace, goal, lock_timeout)
             .map_err(RekeyError::unreadable_copy)?;
