@@ -21,7 +21,7 @@ fn a_member_stays_removed_despite_stale_checkouts_and_forgeries() {
 fn a_merge_keeps_retirements_of_a_nested_team() {
     QUICK_TEAM.run_fixed(&[
         (654, coverage::FORKED),
-        (654, coverage::merge::RETIREMENT),
+        (38, coverage::merge::RETIREMENT),
         (654, coverage::NOT_MEMBER),
         (2744, coverage::TEAM_PARENT),
         (2744, coverage::UNIT),

@@ -172,7 +172,7 @@ fn check_directories(
         let directory = sandbox.checkout.join(directory);
         paths.any(|path| sandbox.checkout.join(path).starts_with(&directory))
     };
-    let unknown = model.unknown();
+    let reported = [model.unknown(), model.lacking_states()].concat();
     for (index, module) in repository.modules.iter().enumerate() {
         let directory = module.directory();
         // Until its first apply, a module without a backend cannot be distinguished from a child
@@ -180,7 +180,7 @@ fn check_directories(
         let may_skip =
             module.kind == Kind::NoBackend && model.states.keys().all(|id| id.module != index);
         ensure!(
-            unknown.contains(&index)
+            reported.contains(&index)
                 || is_listed(&directory)
                 || may_skip && is_skipped(output, &directory),
             WrongReport,
