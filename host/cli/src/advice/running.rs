@@ -24,7 +24,7 @@ use super::options::{WORKSPACE, variable_of};
 use crate::cli::team::TeamCommand;
 use crate::cli::values::{method_name, variable};
 use crate::cli::{Cli, Command, Exec, Global, Modules};
-use crate::operands::in_shell;
+use crate::operands::{in_shell, parent};
 
 /// The environment variable in which `exec` passes on its [`Advice`], as JSON.
 const VARIABLE: &str = "KEYHOST_RUN_ADVICE";
@@ -68,7 +68,7 @@ pub(crate) fn start(Cli { global, command }: &Cli) {
             if advice.global.config.is_none()
                 && let Some(Ok(config)) = global.config_of_key_file(team)
             {
-                advice = advice.enter(crate::files::parent(&config));
+                advice = advice.enter(parent(&config));
             }
             if let TeamCommand::Retire(retire) = &team.command {
                 advice.options.directories.clone_from(&retire.directories);
