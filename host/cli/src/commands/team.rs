@@ -145,8 +145,8 @@ fn remove(
     let elsewhere = key.removed_but_listed_elsewhere();
     if !elsewhere.is_empty() {
         files::print(format!(
-            "If they leave these teams too, remove them there in the same way:\n  {}\n",
-            elsewhere.join("\n  ")
+            "If they leave these teams too, remove them there in the same way:\n- {}\n",
+            elsewhere.join("\n- ")
         ))?;
     }
     suggest_check(global, names)
