@@ -21,7 +21,9 @@ use crate::opentofu::state_resolution::backend::{Backend, has_state_name};
 use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::site::{Location, Site};
 use crate::opentofu::state_resolution::standalone::load::load_nested_config;
-use crate::opentofu::state_resolution::state_list::{Conflicts, Destination, StateList, refused};
+use crate::opentofu::state_resolution::state_list::{
+    Conflicts, Destination, StateList, key_files_in, lists_in, refused,
+};
 use crate::opentofu::state_resolution::tree::Tree;
 use crate::paths::{argument, canonical, repository, shown};
 
@@ -123,7 +125,7 @@ impl Inventory<'_> {
             // Other workspaces or variables select the other files.
             let team = providers.blocks.team_of(&TargetName::State);
             if team.is_some_and(|team| has_varying_file(&config, &team)) {
-                files.extend(tree.key_files().map(|file| canonical(&file)));
+                files.extend(key_files_in(&tree).iter().map(|file| canonical(file)));
             }
         }
 
@@ -194,8 +196,7 @@ fn refuse_abandoned_list(tree: &Tree, new: &Path, located: &[&Destination]) -> R
         list.text.records().any(|record| !known.contains(record))
     };
 
-    let lists = tree.files(|name| name.ends_with(".team.states"));
-    for key_file in lists.map(|list| list.with_extension("")) {
+    for key_file in lists_in(tree).map(|list| list.with_extension("")) {
         if !key_file.exists()
             && let Some(list) = StateList::read(&key_file)?
             && has_other_line(&list)

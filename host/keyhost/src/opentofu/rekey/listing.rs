@@ -12,7 +12,7 @@ use crate::keys::team::file::KeyFile;
 use crate::keys::team::file_of_states;
 use crate::opentofu::rekey::Rekeyed;
 use crate::opentofu::runner::module::Module;
-use crate::opentofu::state_resolution::state_list::{Conflicts, StateList};
+use crate::opentofu::state_resolution::state_list::{Conflicts, StateList, key_files_in};
 use crate::paths::canonical;
 
 impl Module<'_> {
@@ -58,7 +58,7 @@ impl Module<'_> {
 
         let agent = self.runner.agent();
         let destination = self.destination();
-        for key_file in agent.resolver.lookup.tree().key_files() {
+        for key_file in key_files_in(&agent.resolver.lookup.tree()) {
             let Ok(Some(list)) = agent.lists.read(&canonical(&key_file)) else {
                 continue;
             };

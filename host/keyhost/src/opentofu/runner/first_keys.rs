@@ -17,6 +17,7 @@ use crate::keys::team::file::KeyFile;
 use crate::opentofu::agent::readers::access_changes;
 use crate::opentofu::state_resolution::loader::Variant;
 use crate::opentofu::state_resolution::lookup::Lookup;
+use crate::opentofu::state_resolution::state_list::key_files_in;
 use crate::paths::canonical;
 
 /// What identifies a new key and its readers.
@@ -55,7 +56,7 @@ impl FirstKeys {
     }
 
     /// Fails if a state's key file has lost a generation, or has a new or renamed member or
-    /// recovery key. The first call records all `*.team` files, also for a state without a `team`,
+    /// recovery key. The first call records all key files, also for a state without a `team`,
     /// because a checkout can change a file before its first state's turn.
     pub(crate) fn check_key_file(&self, lookup: &Lookup, team: Option<&Team>) -> Result<()> {
         let mut key_files = self.key_files.lock();
@@ -97,9 +98,8 @@ fn describe_new_holder(old: &Contents, new: &Contents) -> Option<String> {
 }
 
 fn read_key_files(lookup: &Lookup) -> BTreeMap<PathBuf, Contents> {
-    lookup
-        .tree()
-        .key_files()
+    key_files_in(&lookup.tree())
+        .into_iter()
         .filter_map(|path| Some((canonical(&path), KeyFile::read(&path).ok()?.contents)))
         .collect()
 }

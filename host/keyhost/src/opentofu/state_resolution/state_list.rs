@@ -12,7 +12,7 @@ mod destination;
 mod server;
 mod text;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt;
@@ -26,7 +26,7 @@ use parking_lot::Mutex;
 use tempfile::NamedTempFile;
 use zeroize::Zeroizing;
 
-use super::tree::Listing;
+use super::tree::{Listing, Tree};
 use crate::error::{Error, Result, UnitError};
 use crate::keys::team::STATES_EXTENSION;
 use crate::paths::{canonical, directory_of, is_absent, repository, shown, target};
@@ -187,6 +187,34 @@ impl StateList {
             Err(error) => !is_absent(&error),
         }
     }
+}
+
+/// The lists in a tree. A key file can have any name, so they are recognized by their contents.
+pub(crate) fn lists_in(tree: &Tree) -> impl Iterator<Item = PathBuf> {
+    tree.files(|name| Path::new(name).extension() == Some(STATES_EXTENSION.as_ref()))
+        .filter(|path| may_be_list(path))
+}
+
+/// The files in a tree that are named `*.team`, or that have a list.
+pub(crate) fn key_files_in(tree: &Tree) -> BTreeSet<PathBuf> {
+    let listed = lists_in(tree).map(|list| list.with_extension(""));
+    let named = tree.files(|name| name.ends_with(".team"));
+    named.chain(listed.filter(|path| path.is_file())).collect()
+}
+
+/// An unreadable file counts, so that the check which needs it fails.
+pub(crate) fn may_be_list(path: &Path) -> bool {
+    match file::read(path, MAXIMUM_SIZE) {
+        Ok(bytes) => is_list(&bytes),
+        Err(error) => !is_absent(&error) && error.kind() != io::ErrorKind::FileTooLarge,
+    }
+}
+
+/// Whether any line is the header or a location. Other programs may use the same extension.
+pub(crate) fn is_list(bytes: &[u8]) -> bool {
+    let is_known = |line: &str| line == HEADER.trim_end() || Record::parse(line).is_some();
+    keyhost_secrets::text::decode(bytes)
+        .is_ok_and(|text| text.split(['\r', '\n']).map(str::trim).any(is_known))
 }
 
 /// The lists that a command has read. It asks once for each state, and a list has a line for each

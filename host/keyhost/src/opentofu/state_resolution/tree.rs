@@ -130,11 +130,6 @@ pub(crate) struct Tree {
 }
 
 impl Tree {
-    /// The files named `*.team`.
-    pub(crate) fn key_files(&self) -> impl Iterator<Item = PathBuf> {
-        self.files(|name| name.ends_with(".team"))
-    }
-
     pub(crate) fn files(&self, is_selected: fn(&str) -> bool) -> impl Iterator<Item = PathBuf> {
         self.listings
             .iter()

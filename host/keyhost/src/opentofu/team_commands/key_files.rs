@@ -22,6 +22,7 @@ use crate::opentofu::state_resolution::backend::has_state_name;
 use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::resolver::file_metadata;
+use crate::opentofu::state_resolution::state_list::key_files_in;
 use crate::opentofu::state_resolution::tree::{Listing, Tree};
 use crate::paths::{argument, canonical, identity, repository, shown};
 
@@ -124,8 +125,8 @@ pub fn other_owner(providers: &KeyProviders<'_>, file: &Path) -> Option<Message>
     }
 
     let tree = Tree::read(&top_of(&canonical(providers.config.directory())));
-    let (path, contents) = tree
-        .key_files()
+    let (path, contents) = key_files_in(&tree)
+        .into_iter()
         .find_map(|path| Some((path.clone(), has_generation(&path)?)))?;
 
     let config = path.with_file_name(FILE_NAME);

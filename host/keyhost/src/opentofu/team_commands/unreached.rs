@@ -21,13 +21,15 @@ use crate::error::{Error, Result, failure};
 use crate::git;
 use crate::keys::team::file::KeyFile;
 use crate::keys::team::metadata::GenerationRef;
-use crate::keys::team::{file_of_states, for_reading_blocks};
+use crate::keys::team::{STATES_EXTENSION, file_of_states, for_reading_blocks};
 use crate::opentofu::agent::Session;
 use crate::opentofu::runner::module::Module;
 use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::resolver::file_metadata;
 use crate::opentofu::state_resolution::standalone::load::load_nested_config;
-use crate::opentofu::state_resolution::state_list::{Conflicts, Destination, Record, StateList};
+use crate::opentofu::state_resolution::state_list::{
+    Conflicts, Destination, Record, StateList, is_list, lists_in, may_be_list,
+};
 use crate::opentofu::state_resolution::tree::Tree;
 use crate::paths::{argument, canonical, module_name, repository, shown, target};
 
@@ -91,14 +93,13 @@ impl Reached {
     /// The lists without a key file, in or above a searched directory. One that only other branches
     /// still have is empty.
     fn former_lists(&self, own: &StateList) -> Result<Vec<StateList>> {
-        let edited = git::branches::edited_files(&own.path, "*.team.states")
+        let edited = git::branches::edited_files(&own.path, &format!("*.{STATES_EXTENSION}"))
             .map_err(|cause| unreadable_branches(own, &cause))?;
 
         let mut paths = BTreeSet::new();
         for (top, lookup) in &self.directories {
             let tree = lookup.tree();
-            let present = tree.files(|name| name.ends_with(".team.states"));
-            paths.extend(present.chain(edited.clone()).filter(|path| {
+            paths.extend(lists_in(&tree).chain(edited.clone()).filter(|path| {
                 let directory = path.parent().unwrap_or(path);
                 !has_key_file(path)
                     && (directory.starts_with(top) || top.starts_with(directory))
@@ -106,9 +107,12 @@ impl Reached {
             }));
         }
 
-        let read = |path: &PathBuf| match StateList::read(&path.with_extension(""))? {
-            Some(list) => Ok(list),
-            None => StateList::parse(path, b"", Conflicts::Refuse),
+        let read = |path: &PathBuf| {
+            if may_be_list(path) {
+                StateList::require(&path.with_extension(""))
+            } else {
+                StateList::parse(path, b"", Conflicts::Refuse)
+            }
         };
         paths.iter().map(read).collect()
     }
@@ -250,7 +254,7 @@ fn unmerged_records(list: &StateList) -> Result<Vec<(String, Record)>> {
     let mut changes = git::branches::unmerged_changes(&list.path)
         .map_err(|cause| unreadable_branches(list, &cause))?;
     // A branch that has begun a list without a key file here has a key file of its own.
-    changes.retain(|change| !change.before.is_empty() || has_key_file(&list.path));
+    changes.retain(|change| is_list(&change.before) || has_key_file(&list.path));
 
     let mut added = Vec::new();
     for change in changes {

@@ -38,6 +38,7 @@ use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::server::call::ResolvedCall;
 use crate::opentofu::state_resolution::neighbour;
 use crate::opentofu::state_resolution::resolver::module_suffix;
+use crate::opentofu::state_resolution::state_list::key_files_in;
 use crate::paths::argument;
 use crate::paths::{canonical, shown};
 
@@ -385,7 +386,7 @@ impl Undecryptable<'_> {
         )))
     }
 
-    /// A `*.team` file in the selected directories of the repository that lists a generation, and
+    /// A key file in the selected directories of the repository that lists a generation, and
     /// the message that names it.
     fn file_with(
         &self,
@@ -393,7 +394,8 @@ impl Undecryptable<'_> {
         is_selected: impl Fn(&Path) -> bool,
     ) -> Option<(PathBuf, Message)> {
         let tree = self.resolved.lookup.tree();
-        tree.key_files()
+        key_files_in(&tree)
+            .into_iter()
             .filter(|path| path.parent().is_some_and(&is_selected))
             .find_map(|path| {
                 let contents = KeyFile::read(&path).ok()?.contents;

@@ -22,7 +22,7 @@ pub(crate) struct Record {
 }
 
 impl Record {
-    fn parse(line: &str) -> Option<Self> {
+    pub(super) fn parse(line: &str) -> Option<Self> {
         let (module, digest) = line.rsplit_once([' ', '\t'])?;
         let module = match module.trim_end() {
             quoted if quoted.starts_with('"') => serde_json::from_str(quoted).ok()?,
