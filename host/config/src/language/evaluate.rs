@@ -197,8 +197,23 @@ impl<'a> Evaluator<'a> {
         Ok(self.value(value)?.plain_exact())
     }
 
-    /// Evaluates an expression. First evaluates and caches the local values that it depends on.
+    /// Evaluates an expression, and validates the variables that it uses. An unused variable may
+    /// be someone else's secret, so it is not read for that.
     pub(crate) fn value(self, value: &Expression) -> Result<Value, ConfigError> {
+        let result = self.unvalidated_value(value)?;
+
+        for (name, variable) in &self.scope.symbols.variables {
+            if !variable.validations.is_empty() && self.has_variable(value, name) {
+                for validation in &variable.validations {
+                    validation.check(self, name)?;
+                }
+            }
+        }
+        Ok(result)
+    }
+
+    /// First evaluates and caches the local values that the expression depends on.
+    pub(super) fn unvalidated_value(self, value: &Expression) -> Result<Value, ConfigError> {
         let mut locals = self.scope.locals.lock();
 
         // No local value has an empty name, so that name denotes the expression itself.

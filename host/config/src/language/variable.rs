@@ -67,6 +67,52 @@ pub(crate) struct Variable {
     pub(super) declaration_fault: Option<ConfigError>,
     /// The error in its latest value. OpenTofu never evaluates a value that another overrides.
     pub(super) value_fault: Option<ConfigError>,
+    /// Empty for a module's variable, which `tofu` validates.
+    pub(super) validations: Vec<Validation>,
+}
+
+/// A `validation` block.
+#[derive(Clone)]
+pub(super) struct Validation {
+    condition: document::Expression,
+    error_message: document::Expression,
+}
+
+impl Validation {
+    fn decode(evaluator: Evaluator<'_>, block: &Block) -> Result<Self, ConfigError> {
+        let required = |name: &str| match block.body.attribute(name) {
+            Some(attribute) => Ok(attribute.value.clone()),
+            None => Err(evaluator.error(&block.span, format!("the block needs `{name}`"))),
+        };
+        Ok(Self {
+            condition: required("condition")?,
+            error_message: required("error_message")?,
+        })
+    }
+
+    /// Fails unless the condition holds for the variable `name`.
+    pub(super) fn check(&self, evaluator: Evaluator<'_>, name: &str) -> Result<(), ConfigError> {
+        let span = &self.condition.span;
+        let condition = evaluator.unvalidated_value(&self.condition)?;
+        match condition.plain_exact().as_bool() {
+            Some(true) => return Ok(()),
+            Some(false) => {}
+            None => return Err(evaluator.error(span, "the condition must be true or false")),
+        }
+
+        let reason = if evaluator.secret_in(&self.error_message).is_some() {
+            "its `error_message` is not shown, because it contains a secret".to_owned()
+        } else {
+            let text = evaluator.unvalidated_value(&self.error_message)?;
+            shown_text::sanitize(text.as_str().unwrap_or("its `error_message` is no string"))
+        };
+        let message = message!(
+            "the variable {name} has an invalid value",
+            cause = reason,
+            help = "give it another value, or change its `validation` block"
+        );
+        Err(evaluator.error(span, message))
+    }
 }
 
 impl Variable {
@@ -356,6 +402,11 @@ fn decode_declaration(
         is_in_module,
         declaration_fault: None,
         value_fault: None,
+        validations: block
+            .body
+            .blocks("validation")
+            .map(|block| Validation::decode(evaluator, block))
+            .collect::<Result<_, _>>()?,
     })
 }
 

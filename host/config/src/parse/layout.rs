@@ -205,7 +205,12 @@ static VARIABLE: Layout = Layout {
         "const",
         "deprecated",
     ]),
-    blocks: &[block("validation", &[], false, &SKIPPED)],
+    blocks: &[block("validation", &[], false, &VALIDATION)],
+};
+
+static VALIDATION: Layout = Layout {
+    attributes: Attributes::Known(&["condition", "error_message"]),
+    blocks: &[],
 };
 
 static MODULE_VARIABLE: Layout = Layout {
