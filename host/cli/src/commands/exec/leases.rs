@@ -105,7 +105,7 @@ impl<'a> LeaseManager<'a> {
     /// Renews the leases that this process has taken over, and reports expired leases.
     pub(super) fn renew_due(&mut self) {
         if let Some(leases) = &mut self.taken_over {
-            leases.renew_due();
+            leases.renew_in_background();
             return;
         }
 

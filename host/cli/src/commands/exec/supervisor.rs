@@ -267,7 +267,7 @@ fn serve(leases: &mut Leases, values: Values, shutdown: &Receiver<()>) -> anyhow
     })?;
 
     while shutdown.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout) {
-        leases.renew_due();
+        leases.renew_in_background();
 
         let current = snapshot(leases);
         if current != last_sent {

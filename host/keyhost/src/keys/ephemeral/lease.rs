@@ -1,7 +1,8 @@
 //! The life cycle of one resource: open, renew and close.
 
+use std::io;
 use std::sync::mpsc;
-use std::thread;
+use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use keyhost_config::reference::Address;
@@ -79,6 +80,13 @@ impl EphemeralResource {
         Ok(open)
     }
 
+    fn renew(&self, lease: &Lease, now: u64) -> Result<Lease> {
+        let renewed = self.component().renew(&lease.private, now);
+        renewed
+            .map(in_time)
+            .map_err(|cause| self.failed("renew", cause))
+    }
+
     fn component(&self) -> &Component {
         &self.0.component
     }
@@ -113,13 +121,17 @@ impl OpenResource {
     /// # Errors
     /// [`Error::Call`] if the component fails. The lease is then unchanged.
     pub fn renew(&mut self, now: u64) -> Result<()> {
-        let renewed = self
-            .resource
-            .component()
-            .renew(&self.lease.private, now)
-            .map_err(|cause| self.resource.failed("renew", cause))?;
-        self.lease = in_time(renewed);
+        self.lease = self.resource.renew(&self.lease, now)?;
         Ok(())
+    }
+
+    /// Renews the lease in another thread. The caller must store the thread's result.
+    pub(super) fn start_renewal(&self, now: u64) -> Result<JoinHandle<Result<Lease>>> {
+        let resource = self.resource.clone();
+        let lease = self.lease.clone();
+        thread::Builder::new()
+            .spawn(move || resource.renew(&lease, now))
+            .map_err(|error| no_thread(&format!("{} failed to renew", self.address()), &error))
     }
 
     /// Ends the lease, within the component's `deadline` or [`CLOSE_SECONDS`], whichever is longer.
@@ -140,10 +152,7 @@ impl OpenResource {
             // Sending fails after a timeout, when the receiver is gone and nobody needs the result.
             let _ = sender.send(closed);
         });
-        started.map_err(|error| {
-            let cause = format!("cannot start a thread: {error}");
-            Error::Lease(message!("{user} failed to close", cause = cause).to_string())
-        })?;
+        started.map_err(|error| no_thread(&format!("{user} failed to close"), &error))?;
 
         receiver.recv_timeout(timeout).unwrap_or_else(|_| {
             let message = message!(
@@ -155,6 +164,11 @@ impl OpenResource {
             Err(Error::Lease(message.to_string()))
         })
     }
+}
+
+fn no_thread(failure: &str, error: &io::Error) -> Error {
+    let cause = format!("cannot start a thread: {error}");
+    Error::Lease(message!("{failure}", cause = cause).to_string())
 }
 
 /// Corrects a lease that asks to be renewed after it has ended.

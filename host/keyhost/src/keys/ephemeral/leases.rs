@@ -1,8 +1,11 @@
 //! Tracks the open resources of one operation. They are renewed when due. No matter how the
 //! operation ends, each is closed once, in the reverse order of opening.
 
+use std::panic;
+use std::thread::JoinHandle;
 use std::time::Instant;
 
+use keyhost_sandbox::plugins::ephemeral_resource::Lease;
 use keyhost_secrets::message::message;
 
 use super::lease::{EphemeralResource, OpenResource};
@@ -21,6 +24,8 @@ pub struct Leases {
 struct Tracked {
     resource: OpenResource,
     renewal: Option<Schedule>,
+    /// Each renewal has its own thread, so that a server that hangs delays no other lease.
+    running: Option<JoinHandle<Result<Lease>>>,
     /// Whether the last renewal failed. Consecutive failures are reported once.
     failing: bool,
     /// The last expiry that has been reported. A late renewal can lead to another.
@@ -62,6 +67,7 @@ impl Leases {
         self.open.push(Tracked {
             resource,
             renewal,
+            running: None,
             failing: false,
             expired: None,
         });
@@ -75,7 +81,20 @@ impl Leases {
 
     /// Renews the leases that are due. Call this at least once a second.
     pub fn renew_due(&mut self) {
+        self.renew_in_background();
         for position in 0..self.open.len() {
+            self.finish_renewal(position);
+        }
+    }
+
+    /// Like [`Leases::renew_due`], but waits for no renewal. A later call applies the result.
+    pub fn renew_in_background(&mut self) {
+        for position in 0..self.open.len() {
+            let running = self.open[position].running.as_ref();
+            if running.is_some_and(JoinHandle::is_finished) {
+                self.finish_renewal(position);
+            }
+
             let now = self.clock.seconds();
             let tracked = &mut self.open[position];
             let ends_at = tracked.resource.lease().ends_at;
@@ -85,45 +104,57 @@ impl Leases {
                 (self.report)(&Error::Ended { user });
             }
 
-            if tracked
-                .renewal
-                .is_some_and(|renewal| renewal.is_due(now, Instant::now()))
-            {
-                self.renew(position, now);
+            let is_due = |renewal: &mut Schedule| renewal.is_due(now, Instant::now());
+            if tracked.renewal.take_if(is_due).is_some() {
+                match tracked.resource.start_renewal(now) {
+                    Ok(running) => tracked.running = Some(running),
+                    Err(error) => self.retry(position, &error),
+                }
             }
         }
     }
 
-    /// Renews one lease, and schedules its next renewal or a retry.
-    fn renew(&mut self, position: usize, now: u64) {
+    /// Waits for a lease's running renewal, and schedules the next one or a retry.
+    fn finish_renewal(&mut self, position: usize) {
         let tracked = &mut self.open[position];
-        match tracked.resource.renew(now) {
-            Ok(()) => {
+        let Some(running) = tracked.running.take() else {
+            return;
+        };
+
+        match running
+            .join()
+            .unwrap_or_else(|cause| panic::resume_unwind(cause))
+        {
+            Ok(lease) => {
+                tracked.resource.lease = lease;
                 tracked.failing = false;
                 self.open[position].renewal = self.plan(&self.open[position].resource);
             }
-            Err(error) => {
-                let ends_at = tracked.resource.lease().ends_at;
-                tracked.renewal = Some(Schedule::retry(
-                    ends_at,
-                    self.clock.seconds(),
-                    Instant::now(),
-                ));
-                if !tracked.failing {
-                    tracked.failing = true;
-                    (self.report)(&error);
-                }
-            }
+            Err(error) => self.retry(position, &error),
+        }
+    }
+
+    fn retry(&mut self, position: usize, error: &Error) {
+        let tracked = &mut self.open[position];
+        let ends_at = tracked.resource.lease().ends_at;
+        tracked.renewal = Some(Schedule::retry(
+            ends_at,
+            self.clock.seconds(),
+            Instant::now(),
+        ));
+        if !tracked.failing {
+            tracked.failing = true;
+            (self.report)(error);
         }
     }
 
     /// Closes all resources in reverse order, and returns the errors.
     pub fn close_all(&mut self) -> Vec<Error> {
         let mut errors = Vec::new();
-        while let Some(tracked) = self.open.pop() {
-            if let Err(error) = tracked.resource.close() {
-                errors.push(error);
-            }
+        for position in (0..self.open.len()).rev() {
+            // A renewal that ended later could revive the lease.
+            self.finish_renewal(position);
+            errors.extend(self.open.remove(position).resource.close().err());
         }
         errors
     }
