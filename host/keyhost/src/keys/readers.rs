@@ -33,9 +33,6 @@ pub const RECOVERY_KEY: &str = "keyhost.recovery";
 /// Stands for the provider of a team's member, whose public key is listed in the recovery entry.
 const TEAM: &str = RECOVERY_KEY;
 
-/// The maximum number of metadata entries whose recipients are collected, besides the recovery
-/// entry. This bounds the output that untrusted metadata can cause.
-const MAXIMUM_ENTRIES: usize = 16;
 /// The maximum total size of an envelope's metadata, in bytes. Larger metadata is not parsed, so no
 /// readers are reported for it.
 const MAXIMUM_SIZE: usize = 4 << 20;
@@ -87,11 +84,7 @@ impl Readers {
             ..Self::default()
         };
 
-        let mut remaining = MAXIMUM_ENTRIES;
         for (key, text) in metadata {
-            if remaining == 0 && key != RECOVERY_KEY {
-                continue;
-            }
             let Some((mut found, member_count)) = parse(text) else {
                 continue;
             };
@@ -99,8 +92,6 @@ impl Readers {
             if key == RECOVERY_KEY {
                 // The members come first. Their count is untrusted, and may be too high.
                 readers.recovery = found.split_off(member_count.min(found.len()));
-            } else {
-                remaining -= 1;
             }
             readers.extend(key, found);
         }
