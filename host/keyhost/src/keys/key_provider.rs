@@ -13,7 +13,7 @@
 //! | The key | Method | Refuses |
 //! |---|---|---|
 //! | Only decrypts, in this process | [`KeyProviders::decryption_key`] | |
-//! | Goes to another program | [`KeyProviders::shared_decryption_key`] | A cheap derivation |
+//! | Goes to another program | [`KeyProviders::shared_decryption_key`] | A cheap derivation, or a team member's key |
 //! | Also protects new data | [`KeyProviders::lasting_key`] | A weak or forgeable key |
 //!
 //! The first two use a [recovery](crate::recovery) identity if one is set. Within the crate,
@@ -554,7 +554,7 @@ impl<'a> KeyProviders<'a> {
     ) -> Result<DecryptionKey> {
         let chain = self.chain(address)?;
         let evaluation = self.evaluate_stored(&chain, stored, Strength::Any)?;
-        self.derive(evaluation)
+        self.derive(&evaluation)
     }
 
     /// As [`KeyProviders::shared_decryption_key`], but ignores any recovery identity.
@@ -604,23 +604,30 @@ impl<'a> KeyProviders<'a> {
     }
 
     /// Derives a key, unless it reuses the salt of an earlier key with another iteration count.
-    /// A program that got several such keys could test passphrase guesses in one step.
+    /// A program that got several such keys could test passphrase guesses in one step. Nor may it
+    /// get the key of a team's member.
     fn derive_for_other_program(
         &self,
         address: &Address,
         evaluation: Evaluation,
     ) -> Result<DecryptionKey> {
+        let derivations = evaluation.derivations();
         self.keys
             .disclosed
-            .record(&evaluation.derivations())
+            .record(&derivations)
             .map_err(|cause| refused_metadata(address, cause))?;
-        self.derive(evaluation)
+
+        let key = self.derive(&evaluation)?;
+        if team::is_member_key(self, address, &derivations, &key.key) {
+            return Err(refused_metadata(address, MetadataError::OfMember));
+        }
+        Ok(key)
     }
 
-    fn derive(&self, evaluation: Evaluation) -> Result<DecryptionKey> {
+    fn derive(&self, evaluation: &Evaluation) -> Result<DecryptionKey> {
         Ok(DecryptionKey {
             key: evaluation.compute(&self.keys.derived)?,
-            metadata_keys: evaluation.metadata.into_keys().collect(),
+            metadata_keys: evaluation.metadata.keys().cloned().collect(),
         })
     }
 }

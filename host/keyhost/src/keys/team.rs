@@ -41,6 +41,7 @@ use keyhost_config::target::TargetName;
 use keyhost_native::Error::{AccessDenied, Metadata};
 use keyhost_policy::descriptor::{Attribute, AttributeType};
 use keyhost_policy::log::NoLog;
+use keyhost_secrets::crypto::kdf::Kdf;
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
@@ -48,9 +49,10 @@ use parking_lot::Mutex;
 use serde_json::Value;
 
 use super::cache::Cache;
-use super::key_provider::KeyProviders;
+use super::key_provider::class::Class;
 use super::key_provider::registry::ProviderType;
 use super::key_provider::resolve::ProviderBlocks;
+use super::key_provider::{KeyProviders, costs};
 use crate::error::{Error, Result};
 use crate::keys::team::member::list_members;
 use error::{TeamError, for_key, refused};
@@ -58,7 +60,7 @@ use file::KeyFile;
 use keys::PrivateKeys;
 use member::{Holder, Member, ProviderKey, describe_services};
 use metadata::Id;
-use secrets::Secrets;
+use secrets::{Label, Secrets};
 
 pub(super) use provider::TeamProvider;
 
@@ -187,24 +189,32 @@ impl Team {
         })
     }
 
-    /// Reports each member that is an `age` block whose recipients were edited. Such an edit has no
-    /// effect until the block is added to the team again. Other providers are not checked, because
-    /// that would need their credentials.
-    pub(crate) fn changed_age_members(&self, providers: &KeyProviders<'_>) -> Result<Vec<String>> {
+    /// Reports each provider member whose block has other recipients, costs or a new context. Such
+    /// an edit has no effect until its entry is renewed. This needs no credentials.
+    pub(crate) fn outdated_members(&self, providers: &KeyProviders<'_>) -> Result<Vec<String>> {
         let mut problems = Vec::new();
-        for ProviderKey {
-            address, services, ..
-        } in self.file.contents.providers()
-        {
-            let is_declared = providers.config.metadata_key(address).is_ok();
-            if is_declared
-                && providers.blocks.is_age(address)
-                && describe_services(providers, address)? != *services
-            {
+        for key in self.file.contents.providers() {
+            let address = &key.address;
+            if providers.config.metadata_key(address).is_err() {
+                continue;
+            }
+
+            let changed = if providers.blocks.is_age(address) {
+                (describe_services(providers, address)? != key.services).then_some("recipients")
+            } else {
+                key.has_other_context(providers)
+                    .then_some("context attributes")
+            };
+            if let Some(changed) = changed {
                 problems.push(message!(
-                    "the recipients of the member {address} have changed",
+                    "the {changed} of the member {address} have changed",
                     help = "run `keyhost team add {address}`"
                 ));
+            }
+
+            let costs = costs::of_recipes(providers, address, &key.metadata)?;
+            if !costs.is_empty() {
+                problems.push(key.other_settings(costs));
             }
         }
         Ok(problems.iter().map(Message::to_string).collect())
@@ -512,6 +522,47 @@ pub(super) fn check_fallback_member(providers: &KeyProviders<'_>, address: &Addr
         help = "correct the passphrase or key; if it differs by environment, give each environment its own key file, or run `keyhost team remove {address}`"
     );
     Err(refused(for_key(message, team.block.key_option())))
+}
+
+/// Whether a key of the provider at `address` unlocks a key file, or a part of such a key.
+///
+/// A provider can be both a member and part of a method, as after `team convert`. A program that
+/// may request the keys of states could then request the member's, by sending its metadata.
+pub(super) fn is_member_key(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    derivations: &[&Kdf],
+    key: &Secret,
+) -> bool {
+    let config = providers.config;
+    let chain = config.providers_behind(address);
+    // A provider with a fixed key has only the one that it also gives for new data.
+    let wraps_keys = chain.iter().any(|block| {
+        matches!(
+            providers.blocks.class(block),
+            Some(Class::Kms | Class::Native)
+        )
+    });
+
+    let is_key_of = |member: &Member| {
+        let Holder::Provider(provider) = &member.holder else {
+            return false;
+        };
+        if chain.is_disjoint(&config.providers_behind(&provider.address)) {
+            return false;
+        }
+
+        // Another key length gives a prefix of the same key, so the salts are compared too.
+        let salts = costs::salts(providers, &provider.address, &provider.metadata);
+        derivations.iter().any(|kdf| salts.contains(&kdf.salt))
+            || wraps_keys && matches!(Label::Member.open(key, &member.secret), Ok(Some(_)))
+    };
+
+    config
+        .addresses(address.plugin())
+        .filter(|other| providers.blocks.is_team(other) && !chain.contains(other))
+        .filter_map(|team| KeyFile::read(&file_of_block(providers, team).ok()?).ok())
+        .any(|file| file.contents.members.iter().any(is_key_of))
 }
 
 /// The cost of unlocking through a member, cheapest first.

@@ -362,7 +362,7 @@ impl Module<'_> {
         if let Some(team) = providers.blocks.team_behind(address) {
             let team = Team::load(providers, &team)?;
             status.add_team(&team);
-            status.problems.extend(team.changed_age_members(providers)?);
+            status.problems.extend(team.outdated_members(providers)?);
         }
         Ok(())
     }

@@ -79,6 +79,22 @@ pub(crate) fn differences(
     Ok(differences)
 }
 
+/// The part of [`differences`] that needs no secret or request.
+pub(crate) fn of_recipes(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    stored: &StoredMetadata,
+) -> Result<Vec<String>> {
+    let mut found = Vec::new();
+    for block in providers.config.providers_behind(address) {
+        if providers.blocks.class(&block) == Some(Class::Recipe) {
+            let name = providers.config.metadata_key(&block)?;
+            found.extend(of_recipe(providers, &block, name, stored)?);
+        }
+    }
+    Ok(found)
+}
+
 fn of_recipe(
     providers: &KeyProviders<'_>,
     block: &Address,
@@ -110,13 +126,39 @@ fn lasting_differences(
     Ok(lines)
 }
 
-/// The derivations in a block's own recipe. The component sees only handles, so placeholders
-/// replace its secrets and the keys of other blocks.
 fn steps(
     providers: &KeyProviders<'_>,
     block: &Address,
     request: WantedKey<'_>,
 ) -> Result<Vec<Step>> {
+    let derivations = derivations(providers, block, request)?;
+    Ok(derivations.iter().map(Step::of).collect())
+}
+
+/// The salts in the recipes of a stored key. This needs no secret or request.
+pub(crate) fn salts(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    stored: &StoredMetadata,
+) -> Vec<Vec<u8>> {
+    let chain = providers.config.providers_behind(address);
+    chain
+        .iter()
+        .filter(|block| providers.blocks.class(block) == Some(Class::Recipe))
+        .flat_map(|block| derivations(providers, block, WantedKey::Stored(stored)))
+        .flatten()
+        .map(|kdf| kdf.salt)
+        .filter(|salt| !salt.is_empty())
+        .collect()
+}
+
+/// The derivations in a block's own recipe. The component sees only handles, so placeholders
+/// replace its secrets and the keys of other blocks.
+fn derivations(
+    providers: &KeyProviders<'_>,
+    block: &Address,
+    request: WantedKey<'_>,
+) -> Result<Vec<Kdf>> {
     let provider = providers.blocks.without_secrets(block)?;
 
     let mut graph = DerivationGraph::default();
@@ -138,7 +180,7 @@ fn steps(
 
     let response = provider.provide(request, &inputs, &graph)?;
     let key = response.key.add_to(&mut graph, &inputs, Trust::None);
-    Ok(graph.derivations(key).into_iter().map(Step::of).collect())
+    Ok(graph.derivations(key).into_iter().cloned().collect())
 }
 
 /// The values of some of the [`PARAMETERS`], as JSON.

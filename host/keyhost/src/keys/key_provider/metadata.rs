@@ -79,6 +79,8 @@ pub enum MetadataError {
     /// The metadata specifies a derivation other than PBKDF2, such as Argon2id, with so low a cost
     /// that its key would make passphrase guesses cheap.
     Weak(Weakness),
+    /// The metadata is that of a team key's member, whose key would unlock the key file.
+    OfMember,
 }
 
 impl Explain for MetadataError {
@@ -103,6 +105,9 @@ impl Explain for MetadataError {
                 message!(
                     "the stored metadata reuses a salt with a different iteration count; together, the two keys would make the passphrase cheap to guess"
                 )
+            }
+            Self::OfMember => {
+                message!("the stored metadata is that of a team key's member, and not of a state")
             }
             Self::Weak(weakness) => message!(
                 "`keyhost exec` refuses to share a weak key",

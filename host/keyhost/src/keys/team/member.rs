@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use keyhost_config::reference::Address;
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text::{self, is_harmless};
@@ -16,6 +17,7 @@ use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::provider::Provider;
 use crate::keys::key_provider::{KeyProviders, block_digest};
 use crate::keys::readers::RECOVERY_KEY;
+use crate::keys::state::drift::changed_context;
 
 /// The maximum length, in bytes, of the description of where a member's key provider gets
 /// its keys. A longer description is stored in the key file as its digest.
@@ -76,6 +78,25 @@ impl ProviderKey {
         services
             .iter()
             .all(|service| self.services.contains(service))
+    }
+
+    /// Whether a block has another context, such as `encryption_context`. Decrypting the entry does
+    /// not test that, because it uses the stored one.
+    pub(crate) fn has_other_context(&self, providers: &KeyProviders<'_>) -> bool {
+        let chain = providers.config.providers_behind(&self.address);
+        chain
+            .iter()
+            .any(|block| changed_context(providers, block, &self.metadata).is_some())
+    }
+
+    /// Reports an entry whose costs have these `differences` from the block's.
+    pub(crate) fn other_settings(&self, differences: Vec<String>) -> Message {
+        message!(
+            "the entry for {} does not have the block's settings",
+            self.address,
+            causes = differences,
+            help = "run `keyhost team rotate` to renew it"
+        )
     }
 
     pub(crate) fn unwrap_secret(

@@ -27,6 +27,10 @@ use crate::{Cache, Config, Inputs, KeyProviders, NoLog};
 const CONFIG: &str = r#"encryption {
   key_provider "team" "main" { identity_file = "identity" }
   key_provider "kms" "ci" {}
+  key_provider "pbkdf2" "shared" {
+    passphrase = "correct horse battery staple"
+    iterations = 200000
+  }
   key_provider "age" "operators" {
     recipients_file = "operators"
     identity_file   = "identity"

@@ -20,7 +20,6 @@ use super::draft::Draft;
 use super::new_member::{Candidate, NewMember, refuse_shared_names};
 use crate::error::Result;
 use crate::keys::key_provider::{costs, selection};
-use crate::keys::state::drift::changed_context;
 use crate::keys::team::contents::Contents;
 use crate::keys::team::contents::MAXIMUM_GENERATIONS;
 use crate::keys::team::error::refused;
@@ -249,29 +248,22 @@ impl TeamKey<'_> {
 
             let differences = costs::differences(self.providers, address, &key.metadata)?.found;
             if !differences.is_empty() {
-                self.providers.user.warn_once(&message!(
-                    "the entry for {address} does not have the block's settings",
-                    causes = differences,
-                    help = "run `keyhost team rotate` to renew it"
-                ));
+                self.providers
+                    .user
+                    .warn_once(&key.other_settings(differences));
             }
         }
         Ok(())
     }
 
-    /// Whether a provider's entry has the configured key and context, such as `encryption_context`.
-    /// Decrypting the entry does not test the context, because it uses the stored one. An entry
-    /// that cannot be decrypted, for whatever reason, does not match.
+    /// Whether a provider's entry has the configured key and context. An entry that cannot be
+    /// decrypted, for whatever reason, does not match.
     fn matches_block(&self, member: &Member, secrets: &[Secret]) -> bool {
         let Holder::Provider(key) = &member.holder else {
             return true;
         };
 
-        let chain = self.providers.config.providers_behind(&key.address);
-        let has_other_context = chain
-            .iter()
-            .any(|block| changed_context(self.providers, block, &key.metadata).is_some());
-        !has_other_context && self.mismatch(member, secrets).is_none()
+        !key.has_other_context(self.providers) && self.mismatch(member, secrets).is_none()
     }
 
     /// Refuses an old passphrase, which a user who has missed its replacement would bring back.

@@ -3,6 +3,8 @@
 use keyhost_secrets::sha256::Digest;
 
 use super::{BOB, Checkout, KMS, TEAM, address};
+use crate::error::Error;
+use crate::keys::key_provider::metadata::MetadataError;
 use crate::keys::team::Team;
 use crate::keys::team::member::describe_services;
 
@@ -46,7 +48,7 @@ fn only_an_age_member_with_edited_recipients_is_reported() {
     let problems = || {
         checkout.run(|providers, _| {
             let team = Team::load(providers, &address(TEAM)).expect("loaded");
-            team.changed_age_members(providers).expect("compared")
+            team.outdated_members(providers).expect("compared")
         })
     };
     *checkout.kms.service.lock() = "another server".to_owned();
@@ -64,5 +66,37 @@ fn a_member_cannot_remove_their_own_key_even_if_a_provider_member_remains() {
         let error = remove("alice").err().expect("refused").to_string();
         assert!(error.contains("you cannot remove your own key"), "{error}");
         remove("bob").expect("removed");
+    });
+}
+
+#[test]
+fn another_program_gets_a_provider_s_keys_for_states_but_not_as_a_member() {
+    let members = ["key_provider.age.operators", "key_provider.pbkdf2.shared"];
+    Checkout::new(&members).run(|providers, _| {
+        let team = Team::load(providers, &address(TEAM)).expect("loaded");
+        assert_eq!(team.file.contents.providers().count(), 2);
+
+        for member in team.file.contents.providers() {
+            let of_state = providers.new_key(&member.address).expect("a key").metadata;
+            providers
+                .shared_decryption_key(&member.address, &of_state)
+                .expect("a state's key");
+
+            let mut shortened = member.metadata.clone();
+            for entry in shortened.values_mut() {
+                *entry = entry.replace(r#""key_length":32"#, r#""key_length":24"#);
+            }
+            for stored in [&member.metadata, &shortened] {
+                let result = providers.shared_decryption_key(&member.address, stored);
+                let is_refused = matches!(
+                    result,
+                    Err(Error::Metadata {
+                        cause: MetadataError::OfMember,
+                        ..
+                    })
+                );
+                assert!(is_refused, "{}", member.address);
+            }
+        }
     });
 }
