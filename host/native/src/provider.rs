@@ -20,7 +20,7 @@ pub type Result<T> = std::result::Result<T, Error>;
 pub const RESTART_AFTER_LOGIN: &str = "after you renew a login, restart any running `keyhost exec`";
 
 /// Advice for HTTP 429 and for a server error.
-pub const TRY_LATER: &str = "the service is overloaded or unavailable; try again later, or see docs/guide/recovery.md#the-key-service-is-down";
+pub const TRY_LATER: &str = "the service is overloaded or unavailable; try again later, or read states with a recovery key and `--recovery-identity FILE`; see docs/guide/recovery.md#the-key-service-is-down";
 
 /// An error from a native key provider. Messages never contain a credential.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

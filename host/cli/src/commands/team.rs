@@ -145,7 +145,7 @@ fn remove(
     let elsewhere = key.removed_but_listed_elsewhere();
     if !elsewhere.is_empty() {
         files::print(format!(
-            "If they leave these teams too, remove them there in the same way:\n- {}\n",
+            "Other key files list the same member. To end that access too, repeat these steps there:\n- {}\n",
             elsewhere.join("\n- ")
         ))?;
     }

@@ -78,7 +78,11 @@ impl PassedOver {
 
             // A key file beside the configuration in use does not suggest a missing `keyhost.hcl`.
             // The search goes on, and only a passed-over configuration above replaces this one.
-            if key_file.is_file() && directory != own_directory && found.is_none() {
+            if key_file.is_file()
+                && directory != own_directory
+                && found.is_none()
+                && !is_fallback(providers, &key_file)
+            {
                 found = Some(Self {
                     message: about_key_file(&module, &key_file),
                     config: None,
@@ -231,6 +235,18 @@ fn encrypts(config: &Path) -> bool {
     lookup::encryption_blocks(config, &Inputs::default())
         .ok()
         .is_none_or(|blocks| blocks.iter().any(|name| name == "state" || name == "plan"))
+}
+
+/// Whether the `state` block names a key file as a fallback, to move its states to another key.
+fn is_fallback(providers: &KeyProviders<'_>, key_file: &Path) -> bool {
+    let Ok(target) = providers.config.target(&TargetName::State) else {
+        return false;
+    };
+    let fallbacks = target.methods.iter().skip(1);
+    fallbacks
+        .filter_map(|named| providers.blocks.team_of_method(named))
+        .filter_map(|address| team::file_of_block(providers, &address).ok())
+        .any(|file| canonical(&file) == canonical(key_file))
 }
 
 fn used_key_file(providers: &KeyProviders<'_>) -> Option<PathBuf> {

@@ -80,7 +80,7 @@ impl<'a> OwnConfig<'a> {
 
         let refusal = message!(
             "the remote's default branch does not use the key of this checkout's {name}",
-            cause = "people whom it has shut out could read what this checkout writes"
+            cause = "people whom it has removed could read what this checkout writes"
         );
         require_merged(branch, &self.path, refusal)
     }
