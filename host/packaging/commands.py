@@ -16,8 +16,15 @@ explains durations, environment variables and [the exit code of `exec`](configur
 """
 GLOBAL_OPTIONS = "Global options:"
 HELP_OPTION = re.compile(r"\n+  -h, --help\s+Print help.*")
-# A row of a list of commands: the name, and a summary that may continue on further lines.
-COMMAND_ROW = re.compile(r"(?m)^  ([a-z][a-z-]*)  +(.*(?:\n   +.*)*)")
+# A row of a list of commands, whose first word is the name.
+COMMAND_ROW = re.compile(r"(?m)^  ([a-z][a-z-]*)  ")
+# An option with its long name, and a description that may continue on further lines.
+OPTION = re.compile(r"\n+  (?:-\w,|   ) (--[a-z-]+).*(?:\n+ {10}.*)*")
+# An option of up to this many words is quicker to read again than to look up.
+SHORT_OPTION = 10
+
+# The words of each option that the page has described, with the command that has the description.
+Described = dict[tuple[str, ...], str]
 
 
 def help_sections(command: list[str]) -> list[str]:
@@ -30,42 +37,61 @@ def help_sections(command: list[str]) -> list[str]:
     return re.split(r"\n\n(?=\S)", run.stdout.strip())
 
 
-def subcommands(sections: list[str]) -> Iterator[tuple[str, str]]:
-    """The name and summary of each subcommand."""
-    for section in sections:
-        for name, summary in COMMAND_ROW.findall(section):
-            if name != "help":
-                yield name, " ".join(summary.split())
+def link(text: str, command: str) -> str:
+    return f"[`{text}`](#{command.replace(' ', '-')})"
 
 
-def without_shared_options(sections: list[str]) -> Iterator[str]:
+def without_global_options(sections: list[str]) -> list[str]:
     """Leaves out `--help` and the global options, which the page lists once, for the program."""
-    for section in sections:
-        rest = HELP_OPTION.sub("", section)
-        if rest != "Options:" and not rest.startswith(GLOBAL_OPTIONS):
-            yield rest
+    return [HELP_OPTION.sub("", section) for section in sections if not section.startswith(GLOBAL_OPTIONS)]
 
 
-def describe(command: list[str]) -> Iterator[str]:
+def without_repeats(sections: list[str], command: str, described: Described) -> tuple[list[str], list[str]]:
+    """Leaves out the options that an earlier command describes, and returns links to them instead."""
+    links = []
+
+    def first_description(option: re.Match[str]) -> str:
+        words = tuple(option[0].split())
+        owner = described.setdefault(words, command)
+        if owner == command or len(words) <= SHORT_OPTION:
+            return option[0]
+        links.append(link(option[1], owner))
+        return ""
+
+    rest = [OPTION.sub(first_description, section) for section in sections]
+    return [section for section in rest if section != "Options:"], links
+
+
+def describe(command: list[str], described: Described) -> Iterator[str]:
+    name = " ".join(command)
     summary, *sections = help_sections(command)
-    yield f"{'##' if len(command) < 3 else '###'} {' '.join(command)}\n"
+    yield f"{'##' if len(command) < 3 else '###'} {name}\n"
     yield f"{' '.join(summary.split())}.\n"
 
-    children = list(subcommands(sections))
-    if children:
-        yield "| Command | Purpose |\n|---|---|"
-        for name, purpose in children:
-            yield f"| [`{name}`](#{'-'.join([*command, name])}) | {purpose} |"
-        yield ""
+    children = []
+    usage = []
+    for section in sections:
+        group = [child for child in COMMAND_ROW.findall(section) if child != "help"]
+        if group:
+            heading = section.partition("\n")[0]
+            yield f"{heading} {', '.join(link(child, f'{name} {child}') for child in group)}.\n"
+            children += group
+        else:
+            usage.append(section)
 
-    usage = [section for section in sections if not any(subcommands([section]))]
+    shared = []
     if len(command) > 1:
-        usage = list(without_shared_options(usage))
+        usage, shared = without_repeats(without_global_options(usage), name, described)
+        if children:
+            # The subcommands have the same examples.
+            usage = [section for section in usage if not section.startswith("Examples:")]
     yield "```text\n" + "\n\n".join(usage) + "\n```\n"
+    if shared:
+        yield f"Further options: {', '.join(shared)}.\n"
 
-    for name, _ in children:
-        yield from describe([*command, name])
+    for child in children:
+        yield from describe([*command, child], described)
 
 
 if __name__ == "__main__":
-    print("\n".join([INTRODUCTION, *describe(["keyhost"])]), end="")
+    print("\n".join([INTRODUCTION, *describe(["keyhost"], {})]), end="")
