@@ -13,6 +13,10 @@ KINDS = {
     "credentials_helper": "Credentials helpers",
     "ephemeral_resource": "Ephemeral resources",
 }
+# The descriptions of attributes that exist only because OpenTofu has them. The page lists just their names.
+UNUSED = ["Accepted for compatibility, and ignored.", "Not supported."]
+# The attributes that keyhost adds to each KMS component that sends a token.
+TOKEN_ATTRIBUTES = ["token", "token_command", "login"]
 
 
 def keyhost(*arguments: str) -> str:
@@ -36,18 +40,28 @@ def default(attribute: dict[str, Any]) -> str:
 
 def table(attributes: list[dict[str, Any]]) -> Iterator[str]:
     yield "| Attribute | Type | Default | Description |\n|---|---|---|---|"
-    yield from (row(attribute, default(attribute)) for attribute in attributes)
+    for attribute in attributes:
+        if attribute["description"] not in UNUSED:
+            yield row(attribute, default(attribute))
+    for description in UNUSED:
+        names = [f"`{attribute['name']}`" for attribute in attributes if attribute["description"] == description]
+        if names:
+            yield f"\n{description.removesuffix('.')}: {', '.join(names)}."
 
 
 def is_kms(provider: dict[str, Any]) -> bool:
     return any("/kms-provider" in name for name in provider.get("exports", []))
 
 
-def section(provider: dict[str, Any], common: list[dict[str, Any]]) -> Iterator[str]:
+def section(provider: dict[str, Any], common: list[dict[str, Any]], token: list[dict[str, Any]]) -> Iterator[str]:
     yield f"\n### {provider['id']}\n"
     attributes = provider["attributes"]
     if is_kms(provider):
-        yield "Also has the [common KMS attributes](#common-kms-attributes).\n"
+        shared = "[common KMS attributes](#common-kms-attributes)"
+        if all(attribute in attributes for attribute in token):
+            shared += " and the [token attributes](#token-attributes)"
+            common = common + token
+        yield f"Also has the {shared}.\n"
         attributes = [attribute for attribute in attributes if attribute not in common]
     yield from table(attributes) if attributes else ["No attributes."]
     if outputs := provider.get("outputs"):
@@ -73,9 +87,12 @@ def main() -> None:
     common = [
         attribute for attribute in first if all(attribute in other for other in others)
     ]
+    http_kms = next(provider for provider in providers if provider["id"] == "http_kms")
+    token = [attribute for attribute in http_kms["attributes"] if attribute["name"] in TOKEN_ATTRIBUTES]
     for provider in providers:
-        groups[provider["kind"]].extend(section(provider, common))
+        groups[provider["kind"]].extend(section(provider, common, token))
     groups["key_provider"] += ["\n### Common KMS attributes\n", *table(common)]
+    groups["key_provider"] += ["\n### Token attributes\n", *table(token)]
     tables = "".join(f"{line}\n" for lines in groups.values() for line in lines)
     page.write_text(introduction + marker + tables, encoding="utf-8")
 
