@@ -22,8 +22,8 @@ COMMAND_ROW = re.compile(r"(?m)^  ([a-z][a-z-]*)  ")
 OPTION = re.compile(r"\n+  (?:-\w,|   ) (--[a-z-]+).*(?:\n+ {10}.*)*")
 # An option of up to this many words is quicker to read again than to look up.
 SHORT_OPTION = 10
-# A command's only example, if it has no option or redirection, and so restates the summary and the usage.
-PLAIN_EXAMPLE = re.compile(r"Examples:\n  # .*\n  keyhost(?: [^-<>|\s]\S*)+")
+# An example without an option or a redirection, which shows nothing that the usage and the arguments do not.
+PLAIN_EXAMPLE = re.compile(r"(?m)\n  # .*\n  keyhost(?: [^-<>|\s]\S*)+$")
 
 # The words of each option that the page has described, with the command that has the description.
 Described = dict[tuple[str, ...], str]
@@ -64,11 +64,15 @@ def without_repeats(sections: list[str], command: str, described: Described) -> 
     return [section for section in rest if section != "Options:"], links
 
 
-def is_redundant(section: str, has_subcommands: bool) -> bool:
-    """Whether the section only repeats what the page says elsewhere, or tells the reader where the manual is."""
-    if has_subcommands and section.startswith("Examples:"):
-        return True
-    return section.startswith("Manual:") or PLAIN_EXAMPLE.fullmatch(section) is not None
+def with_fewer_examples(sections: list[str], has_subcommands: bool) -> Iterator[str]:
+    """Leaves out the plain examples, those that the subcommands repeat, and the directions to this manual."""
+    for section in sections:
+        if section.startswith("Examples:"):
+            rest = PLAIN_EXAMPLE.sub("", section)
+            if rest != "Examples:" and not has_subcommands:
+                yield rest
+        elif not section.startswith("Manual:"):
+            yield section
 
 
 def describe(command: list[str], described: Described) -> Iterator[str]:
@@ -91,7 +95,7 @@ def describe(command: list[str], described: Described) -> Iterator[str]:
     shared = []
     if len(command) > 1:
         usage, shared = without_repeats(without_global_options(usage), name, described)
-    usage = [section for section in usage if not is_redundant(section, bool(children))]
+    usage = list(with_fewer_examples(usage, bool(children)))
     yield "```text\n" + "\n\n".join(usage) + "\n```\n"
     if shared:
         yield f"Further options: {', '.join(shared)}.\n"
