@@ -20,8 +20,6 @@ HELP_OPTION = re.compile(r"\n+  -h, --help\s+Print help.*")
 COMMAND_ROW = re.compile(r"(?m)^  ([a-z][a-z-]*)  ")
 # An option with its long name, and a description that may continue on further lines.
 OPTION = re.compile(r"\n+  (?:-\w,|   ) (--[a-z-]+).*(?:\n+ {10}.*)*")
-# An option of up to this many words is quicker to read again than to look up.
-SHORT_OPTION = 10
 # An example without an option or a redirection, which shows nothing that the usage and the arguments do not.
 PLAIN_EXAMPLE = re.compile(r"(?m)\n  # .*\n  keyhost(?: [^-<>|\s]\S*)+$")
 
@@ -53,9 +51,8 @@ def without_repeats(sections: list[str], command: str, described: Described) -> 
     links = []
 
     def first_description(option: re.Match[str]) -> str:
-        words = tuple(option[0].split())
-        owner = described.setdefault(words, command)
-        if owner == command or len(words) <= SHORT_OPTION:
+        owner = described.setdefault(tuple(option[0].split()), command)
+        if owner == command:
             return option[0]
         links.append(link(option[1], owner))
         return ""
