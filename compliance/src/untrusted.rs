@@ -14,5 +14,5 @@ pub(crate) fn truncate(text: &str, length: usize) -> String {
 
 /// Untrusted text as one line that cannot control a terminal or corrupt a report.
 pub(crate) fn shown(text: &str) -> String {
-    Message::parse(&truncate(text, MAXIMUM_TEXT_LENGTH)).sanitized_line()
+    Message::new(truncate(text, MAXIMUM_TEXT_LENGTH)).sanitized_line()
 }

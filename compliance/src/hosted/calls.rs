@@ -87,9 +87,9 @@ pub(super) fn failure(error: CallError) -> Failure {
         CallError::Guest { message, .. } => Failure { kind, message },
         CallError::Fault(Fault::Limit(exceeded)) => {
             let advice = limit_advice(exceeded.limit);
-            failed(kind)(exceeded.explain().without_help().help(advice))
+            failed(kind)(exceeded.explain().without_help().help(advice).one_line())
         }
-        other => failed(kind)(other),
+        other => failed(kind)(other.explain().one_line()),
     }
 }
 

@@ -256,7 +256,8 @@ struct SimulatedTransport<'a> {
 impl Transport for SimulatedTransport<'_> {
     fn post(&self, url: &str, body: &Secret) -> Result<Response, Error> {
         let Self { server, settings } = self;
-        let (status, body) = server(url, body.expose()).map_err(Error::Transport)?;
+        let (status, body) =
+            server(url, body.expose()).map_err(|reason| Error::Transport(reason.into()))?;
 
         // The host checks that a wrap response repeats no credential. The block's secrets stand for
         // those.

@@ -1,14 +1,14 @@
 //! Completes the commands that messages suggest, so that they act on the right keys and states.
 //!
-//! A message holds a plain command, such as `keyhost team retire`. If the user ran
+//! A message's [`Advice`] holds a plain command, such as `keyhost team retire`. If the user ran
 //! `keyhost --var env=prod team rotate`, that would act on another environment's key. So keyhost
 //! prints `keyhost --var env=prod team retire`.
 //!
-//! [`Advice`] holds what a suggested command must repeat. It is used in three steps:
+//! [`CommandContext`] holds what a suggested command must repeat. It is used in three steps:
 //!
 //! 1. [`running`] records it for the running command, and [`current`] returns a copy.
 //! 2. The builders in [`narrow`] aim it at the module, workspace or team key file of one message.
-//! 3. [`Advice::complete`] rewrites the commands in a text. [`crate::stderr`] does this step for
+//! 3. [`CommandContext::complete`] writes out the commands of some advice. [`crate::stderr`] does this step for
 //!    the help of errors and warnings. The code that prints any other output must do it.
 //!
 //! A configuration is *named* if `--config` or `KEYHOST_CONFIG` gives its path. It then applies in
@@ -28,12 +28,11 @@ use keyhost::key_provider::KeyProviders;
 use keyhost::tofu::diagnosis::Finding;
 use keyhost::unit;
 use keyhost_config::paths::{canonical, identity};
-use keyhost_secrets::message::Message;
+use keyhost_secrets::message::{Advice, Message};
 use serde::{Deserialize, Serialize};
 
 use crate::operands::{in_shell, parent};
 use options::{Assignments, CommandOptions, GlobalOptions};
-use suggested::{count_commands, replace_commands};
 
 pub(crate) use running::{
     add_config, current, drop_unused_exports, pass_on, select_team_key, start,
@@ -44,7 +43,7 @@ pub(crate) use running::{
 /// It holds no value that may be secret, because it is printed, and because `exec` serializes it
 /// into its command's environment.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Advice {
+pub(crate) struct CommandContext {
     /// The running command's absolute working directory. Recorded relative paths start here.
     base: PathBuf,
     /// The absolute directory to `cd` into before every command. `None` stands for `base`.
@@ -77,22 +76,21 @@ enum OtherCommands {
     Present,
 }
 
-impl Advice {
-    /// Completes each command that is in backquotes, or indented on a line of its own.
-    pub(crate) fn complete(&self, text: &str) -> String {
-        let advice = self.clone().among_commands(count_commands(text));
-        replace_commands(text, |plain| advice.command(plain))
+impl CommandContext {
+    /// The text of the advice, with each command completed.
+    pub(crate) fn complete(&self, advice: &Advice) -> String {
+        let context = self.clone().among_commands(advice.commands().len());
+        keyhost_secrets::message::trace_command(advice); //TRACE
+        advice.render(|plain| context.command(plain))
     }
 
-    /// Completes the commands in a message's help. Its summary and causes only mention commands.
+    /// Completes the commands in a message's help. They become text, which no later step changes.
     pub(crate) fn complete_help(&self, message: &Message) -> Message {
-        let count = message
-            .advice()
-            .iter()
-            .map(|text| count_commands(text))
-            .sum();
-        let advice = self.clone().among_commands(count);
-        message.clone().map_advice(|text| advice.complete(text))
+        let count = message.advice().iter().flat_map(Advice::commands).count();
+        let context = self.clone().among_commands(count);
+        message
+            .clone()
+            .map_advice(|advice| context.complete(&advice).into())
     }
 
     /// Records that the output suggests `count` commands.

@@ -12,7 +12,7 @@ use keyhost_compliance::runner::UnknownName;
 use keyhost_config::source::ConfigError;
 use keyhost_policy::host_name::InvalidHost;
 use keyhost_sandbox::component::Refused;
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Advice, Explain, Message, advice, command, message};
 
 /// A usage error that the argument parser cannot detect.
 #[derive(Debug, thiserror::Error)]
@@ -222,37 +222,40 @@ fn explain_one(error: &(dyn Error + 'static)) -> Message {
     Message::new(error)
 }
 
-fn general_help(error: &anyhow::Error) -> Option<&'static str> {
+fn general_help(error: &anyhow::Error) -> Option<Advice> {
     if let Some(error) = error.downcast_ref::<keyhost::Error>() {
         error.help()
     } else if let Some(error) = error.downcast_ref::<EnvelopeError>() {
         keyhost::Error::from(error.clone()).help()
     } else if let Some(error) = error.downcast_ref::<ConfigError>() {
         if error.is_unreadable() {
-            Some("check the path and the file's permissions")
+            Some("check the path and the file's permissions".into())
         } else {
             Blame::Configuration.help()
         }
     } else if error.is::<Refused>() {
         Blame::Component.help()
     } else if error.is::<ObjectError>() {
-        Some("pass a JSON object with a `token` string on standard input")
+        Some("pass a JSON object with a `token` string on standard input".into())
     } else if error.is::<ExternalError>() {
-        Some("`keyhost external` is for tofu to run; to try a key provider, use `keyhost provide`")
+        Some(advice!(
+            "`keyhost external` is for tofu to run; to try a key provider, use `{}`",
+            command!("provide")
+        ))
     } else if error.is::<UsageError>() {
-        Some("run the command with --help to see its usage")
+        Some("run the command with --help to see its usage".into())
     } else if error.is::<StartFailed>() {
-        Some("check that the program is installed, executable and in PATH")
+        Some("check that the program is installed, executable and in PATH".into())
     } else {
         match error.downcast_ref::<io::Error>()?.kind() {
             ErrorKind::NotFound | ErrorKind::IsADirectory | ErrorKind::NotADirectory => {
-                Some("check the path")
+                Some("check the path".into())
             }
             ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem => {
-                Some("check the permissions of the file and its directory")
+                Some("check the permissions of the file and its directory".into())
             }
             ErrorKind::StorageFull | ErrorKind::QuotaExceeded => {
-                Some("free some disk space, then try again")
+                Some("free some disk space, then try again".into())
             }
             _ => None,
         }

@@ -140,7 +140,7 @@ impl Global {
         // Suggested commands may repeat only the values that the configuration shows to be public.
         advice::add_config(&config, &self.var);
         for warning in config.warnings() {
-            stderr::warning(&Message::parse(warning));
+            stderr::warning(warning);
         }
         Ok(config)
     }
@@ -251,7 +251,7 @@ struct TerminalCallbacks {
 
 impl Callbacks for TerminalCallbacks {
     fn warn(&self, message: &str) {
-        stderr::warning(&Message::parse(message));
+        stderr::warning(&Message::new(message));
     }
 
     fn warn_message(&self, warning: &Message) {

@@ -3,20 +3,20 @@
 use std::collections::BTreeMap;
 
 use keyhost::tofu::MemberVersion;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, command, message};
 
-use crate::advice::Advice;
+use crate::advice::CommandContext;
 use crate::stderr;
 
 /// The versions that the states' key files need, each once, with the advice for its file.
 #[derive(Default)]
 pub(crate) struct KeyVersions {
     /// By key file and subject.
-    versions: BTreeMap<(String, String), (MemberVersion, Advice)>,
+    versions: BTreeMap<(String, String), (MemberVersion, CommandContext)>,
 }
 
 impl KeyVersions {
-    pub(crate) fn add(&mut self, versions: &[MemberVersion], advice: &Advice) {
+    pub(crate) fn add(&mut self, versions: &[MemberVersion], advice: &CommandContext) {
         for version in versions {
             let (known, _) = self
                 .versions
@@ -53,12 +53,12 @@ impl KeyVersions {
             if version.has_changed_block {
                 stderr::note(&format!(
                     "note: the entry for {subject} in {file} was not checked: {reason}; if you edited the block, run `{}` before you disable the old master key",
-                    advice.command(&format!("keyhost team add {}", version.member))
+                    advice.command(&command!("team add {}", version.member))
                 ));
             } else {
                 stderr::note(&format!(
                     "note: before you retire a version of its KMS key, renew the entry for {subject} in {file} with `{}`; it was not checked: {reason}",
-                    advice.command("keyhost team rotate")
+                    advice.command(&command!("team rotate"))
                 ));
             }
         }
@@ -77,9 +77,9 @@ impl KeyVersions {
             let steps = |renew: &str| {
                 format!(
                     "run `{}` for that file and commit it, then `{}` and `{}`",
-                    advice.script_line(&format!("keyhost team {renew}")),
-                    advice.script_line("keyhost rekey"),
-                    advice.script_line("keyhost team retire")
+                    advice.script_line(&command!("team {renew}")),
+                    advice.script_line(&command!("rekey")),
+                    advice.script_line(&command!("team retire"))
                 )
             };
             causes.push(if version.has_changed_block {
@@ -90,7 +90,7 @@ impl KeyVersions {
             } else {
                 cause.help(steps("rotate")).help(format!(
                     "if that version is retired already, run `{}` instead of `team rotate`",
-                    advice.script_line(&format!("keyhost team add {}", version.member))
+                    advice.script_line(&command!("team add {}", version.member))
                 ))
             });
         }

@@ -21,7 +21,7 @@ use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::shown_text::sanitize;
 use keyhost_secrets::terminal;
 
-use crate::advice::{self, Advice};
+use crate::advice::{self, CommandContext};
 use crate::cli::{Global, Modules};
 use crate::error::UsageError;
 use crate::global::unwrap_config_error;
@@ -282,7 +282,7 @@ pub(crate) struct Place<'a> {
 impl Place<'_> {
     /// The advice that aims a message's suggested commands at this state. It is *streamed*, because
     /// the message is printed before it is known whether other states have one too.
-    pub(crate) fn advice(&self) -> Advice {
+    pub(crate) fn advice(&self) -> CommandContext {
         advice::current()
             .streamed()
             .about(self.directory, self.workspace)

@@ -8,11 +8,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use keyhost::log_file;
 use keyhost_policy::log::{Crash, Level, LogSink};
-use keyhost_secrets::message::{Message, help_line, message};
+use keyhost_secrets::message::{Advice, Message, help_line, message};
 use keyhost_secrets::{shown_text, terminal};
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::advice::{self, Advice};
+use crate::advice::{self, CommandContext};
 use crate::cli::LogLevel;
 use crate::color::Color;
 use crate::error::with_help;
@@ -92,8 +92,8 @@ pub(crate) fn error(error: &anyhow::Error) {
 }
 
 /// Prints an error whose commands need other options than the running one's.
-pub(crate) fn error_with(advice: &Advice, error: &anyhow::Error) {
-    let text = advice.complete_help(&with_help(error)).to_string();
+pub(crate) fn error_with(advice: &CommandContext, error: &anyhow::Error) {
+    let text = advice.complete_help(&with_help(error));
     note(&log_and_label("error", Color::Red, &text));
 
     if COPIES_ERRORS.load(Ordering::Relaxed) {
@@ -103,24 +103,24 @@ pub(crate) fn error_with(advice: &Advice, error: &anyhow::Error) {
 
 /// Prints a warning.
 pub(crate) fn warning(message: &Message) {
-    let text = advice::current().complete_help(message).to_string();
+    let text = advice::current().complete_help(message);
     print_or_hold(log_and_label("warning", Color::Yellow, &text));
     copy_warning(&format!("warning: {text}"));
 }
 
 /// Prints a warning, unless this function has already printed it.
-pub(crate) fn warning_once(message: &str) {
-    static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+pub(crate) fn warning_once(message: &Message) {
+    static PRINTED: Mutex<BTreeSet<Message>> = Mutex::new(BTreeSet::new());
 
-    let is_new = PRINTED.lock().insert(message.to_owned());
+    let is_new = PRINTED.lock().insert(message.clone());
     if is_new {
-        warning(&Message::parse(message));
+        warning(message);
     }
 }
 
 /// Prints advice after a command that succeeded.
-pub(crate) fn help(text: &str) {
-    note(&help_line(&advice::current().complete(text)));
+pub(crate) fn help(advice: impl Into<Advice>) {
+    note(&help_line(&advice::current().complete(&advice.into())));
 }
 
 /// Shows progress or a summary.
@@ -158,10 +158,13 @@ pub(crate) fn ask(question: &str) -> std::io::Result<String> {
 }
 
 /// Appends a message to the log file, and returns it in the form for standard error.
-fn log_and_label(kind: &str, color: Color, text: &str) -> String {
+fn log_and_label(kind: &str, color: Color, message: &Message) -> String {
     // File names can contain control characters.
-    let text = shown_text::lines(text);
-    append_to_log(&format!("{kind}: {text}"));
+    append_to_log(&shown_text::lines(&format!(
+        "{kind}: {}",
+        message.one_line()
+    )));
+    let text = shown_text::lines(&message.to_string());
 
     let label = color.paint(&format!("{kind}:"), &std::io::stderr());
     format!("{label} {text}")
@@ -189,8 +192,8 @@ impl StderrLog {
 }
 
 impl LogSink for StderrLog {
-    fn warn(&self, subject: &str, message: &str) {
-        warning(&message!("{subject}: ", then = Message::parse(message)));
+    fn warn(&self, subject: &str, message: &Message) {
+        warning(&message!("{subject}: ", then = message));
     }
 
     fn crash(&self, component: &str, crash: &Crash) {

@@ -5,7 +5,7 @@ use std::process;
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::time::Duration;
 
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, advice, command, message};
 use keyhost_secrets::process_group;
 use rustix::termios::{OptionalActions, Termios, tcgetattr, tcgetpgrp, tcsetattr};
 
@@ -32,9 +32,10 @@ pub(crate) fn start_with_message(
     message: Message,
 ) -> anyhow::Result<TimeoutGuard> {
     // The work may happen in the agent, so this process cannot tell what it waited for.
-    let message = message.help(
-        "if a third-party component was being compiled for its first use, run `keyhost precompile` first",
-    );
+    let message = message.help(advice!(
+        "if a third-party component was being compiled for its first use, run `{}` first",
+        command!("precompile")
+    ));
 
     let (cancel, ended) = mpsc::channel();
     let terminal = Terminal::save();

@@ -13,7 +13,7 @@ mod variables;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, advice, command, message};
 use keyhost_secrets::shown_text;
 
 use crate::blocks::assemble;
@@ -233,7 +233,7 @@ impl Config {
     }
 
     /// Problems that did not prevent loading. Show them to the user.
-    pub fn warnings(&self) -> &[String] {
+    pub fn warnings(&self) -> &[Message] {
         &self.sources.warnings
     }
 
@@ -347,13 +347,13 @@ impl Config {
 
         let name = &component.name;
         let help = match &component.source {
-            Some(_) => "run `keyhost add` with its source".to_owned(),
+            Some(_) => advice!("run `{}` with its source", command!("add")),
             None => {
                 let path = shown_text::path(&component.path);
-                format!("review {path}, then run `keyhost pin`")
+                advice!("review {path}, then run `{}`", command!("pin"))
             }
         };
-        let message = message!("the component \"{name}\" has no sha256", help = "{help}");
+        let message = message!("the component \"{name}\" has no sha256", help = help);
 
         Err(match &component.span {
             Some(span) => self.sources.error(span, message),

@@ -4,7 +4,8 @@ use std::ops::Range;
 use std::sync::OnceLock;
 use std::{fmt, io};
 
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Advice, Explain, Message, message};
+use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
 /// The Unicode byte order mark, which is ignored at the start of a file.
@@ -33,7 +34,7 @@ impl fmt::Debug for Source {
 }
 
 /// An error in a configuration.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConfigError {
     message: Box<Message>,
     /// The text of `message`, which [`ConfigError::message`] lends out.
@@ -81,8 +82,8 @@ impl Source {
     }
 
     /// An error at `span`. It does not quote the source, which may contain secrets.
-    pub fn error(&self, span: &Span, message: impl Into<String>) -> ConfigError {
-        self.explain_at(span, Message::parse(&message.into()))
+    pub fn error(&self, span: &Span, message: impl Explain) -> ConfigError {
+        self.explain_at(span, message)
     }
 
     /// Like [`Source::error`], for a message that may have advice.
@@ -177,14 +178,14 @@ impl Source {
 
 impl ConfigError {
     /// An error without a location.
-    pub fn new(message: impl Into<String>) -> Self {
-        Message::parse(&message.into()).into()
+    pub fn new(message: impl Explain) -> Self {
+        message.explain().into()
     }
 
     /// Adds advice.
     #[doc(hidden)]
     #[must_use]
-    pub fn help(self, advice: impl fmt::Display) -> Self {
+    pub fn help(self, advice: impl Into<Advice>) -> Self {
         let message = self.message.help(advice);
         Self {
             text: message.to_string(),

@@ -6,9 +6,8 @@ pub(crate) mod unit;
 
 use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
-use keyhost_native::RESTART_AFTER_LOGIN;
 use keyhost_policy::host_name::HostName;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Advice, advice, command, message};
 use serde::{Deserialize, Serialize};
 
 use crate::keys::envelope::EnvelopeError;
@@ -61,14 +60,15 @@ pub enum Blame {
 
 impl Blame {
     /// Returns advice for any error of this category.
-    pub fn help(self) -> Option<&'static str> {
+    pub fn help(self) -> Option<Advice> {
         match self {
-            Self::Configuration => {
-                Some("correct the configuration, then check it with `keyhost doctor`")
-            }
-            Self::Component => {
-                Some("check the path, and that the file is a keyhost component of the right kind")
-            }
+            Self::Configuration => Some(advice!(
+                "correct the configuration, then check it with `{}`",
+                command!("doctor")
+            )),
+            Self::Component => Some(
+                "check the path, and that the file is a keyhost component of the right kind".into(),
+            ),
             Self::Other => None,
         }
     }
@@ -76,7 +76,10 @@ impl Blame {
 
 /// A failed operation. It displays as a summary, an indented line per cause and optional `help:`
 /// lines, and never contains a secret.
-#[derive(Debug, thiserror::Error)]
+///
+/// An error of a key request keeps its variant when it comes from the agent. The variants that are
+/// not serialized arrive as [`Error::Other`].
+#[derive(Debug, thiserror::Error, Serialize, Deserialize)]
 #[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum Error {
@@ -85,9 +88,11 @@ pub enum Error {
     Config(#[from] ConfigError),
     /// An attribute supplied by the caller is invalid.
     #[error(transparent)]
+    #[serde(skip)]
     Attribute(#[from] AttributeError),
 
     /// A component was refused before it ran.
+    #[serde(skip)]
     Refused {
         /// The file, line and column of the component's block.
         place: String,
@@ -96,6 +101,7 @@ pub enum Error {
     },
     /// The WebAssembly engine cannot start on this machine.
     #[error(transparent)]
+    #[serde(skip)]
     Engine(#[from] EngineError),
     /// A component failed to describe itself, or rejected its block.
     Unusable {
@@ -119,13 +125,13 @@ pub enum Error {
         user: String,
     },
     /// A lease is too short, or closing it timed out or could not start.
-    Lease(String),
+    Lease(Message),
     /// A key provider's component violated the plugin contract.
     Contract {
         /// The key provider.
         address: Address,
         /// A description of the violation.
-        breach: String,
+        breach: Message,
     },
 
     /// Stored metadata is missing or damaged.
@@ -168,26 +174,29 @@ pub enum Error {
 
     /// The store failed.
     #[error(transparent)]
+    #[serde(skip)]
     Storage(#[from] StorageError),
     /// The store's key cannot be decrypted.
     StorageKey(Box<Error>),
     /// The store's key or a stored key record is malformed.
     DamagedStorage,
     /// The stored, configured or fetched token for a host name, such as a registry's, is unusable.
+    #[serde(skip)]
     Token {
         /// The host name that the token is for.
         host: HostName,
         /// The failed operation and its cause.
-        problem: String,
+        problem: Message,
     },
 
     /// The file, or its decrypted content, is not a valid state or plan.
     #[error(transparent)]
+    #[serde(skip)]
     Envelope(#[from] EnvelopeError),
     /// The file is unencrypted, and no `unencrypted` method allows that.
     Plain,
     /// One method cannot process the data.
-    Method(String),
+    Method(Message),
     /// No configured method can decrypt the data.
     Closed {
         /// Every method that was tried, and why it failed.
@@ -207,15 +216,14 @@ pub enum Error {
         /// The method.
         method: String,
         /// The underlying error.
-        cause: String,
+        cause: Message,
     },
     /// The method failed the round-trip check: it could not decrypt its own ciphertext.
     Unproven {
         /// The method.
         method: String,
     },
-    /// An error that has only a message, such as one from the agent of `keyhost exec`.
-    #[doc(hidden)]
+    /// An error that has only a message.
     Other {
         /// The error message.
         message: Message,
@@ -225,15 +233,18 @@ pub enum Error {
     /// This user could not recover a new key from its metadata.
     Unrecoverable(Box<Error>),
     /// The recovery identity cannot decrypt the data key.
-    Recovery(String),
+    Recovery(Message),
     /// keyhost cannot determine where a state is, or which key it must have.
     #[error(transparent)]
+    #[serde(skip)]
     Unit(#[from] UnitError),
     /// `tofu` or Terragrunt failed.
     #[error(transparent)]
+    #[serde(skip)]
     Tofu(#[from] TofuError),
     /// A state cannot be re-encrypted.
     #[error(transparent)]
+    #[serde(skip)]
     Rekey(#[from] RekeyError),
     /// A team key cannot be used or changed.
     #[error(transparent)]
@@ -286,17 +297,6 @@ impl Error {
         }
     }
 
-    /// Whether a login is missing, has expired or was rejected.
-    pub(crate) fn needs_login(&self) -> bool {
-        // A provider's error holds only a `String`, and an agent's only a message, so this shared
-        // piece of advice stands for the cause.
-        let message = self.explain();
-        message
-            .advice()
-            .iter()
-            .any(|help| help == RESTART_AFTER_LOGIN)
-    }
-
     /// Whether the grant `choose_keys` would make the host accept the key.
     fn lacks_choose_keys(&self) -> bool {
         match self {
@@ -311,14 +311,14 @@ impl Error {
 
     /// The advice if a provider or its service failed to decrypt, which is no sign of a wrong
     /// passphrase.
-    pub(crate) fn provider_help(&self) -> Option<&'static str> {
+    pub(crate) fn provider_help(&self) -> Option<Advice> {
         match self {
             Self::Call { .. } | Self::Unusable { .. } => self.help(),
             Self::Native {
                 cause: keyhost_native::Error::Failed(_),
                 ..
             } => Some(
-                "check the key provider and its service; if its key was changed, add the old method as a fallback",
+                "check the key provider and its service; if its key was changed, add the old method as a fallback".into(),
             ),
             _ => None,
         }
@@ -326,8 +326,8 @@ impl Error {
 
     /// Returns advice for this kind of error. If the message has its own `help:` line, show that
     /// instead.
-    pub fn help(&self) -> Option<&'static str> {
-        Some(match self {
+    pub fn help(&self) -> Option<Advice> {
+        let text = match self {
             // Someone else may have planted the store's key, which the grant would then accept.
             Self::StorageKey(cause) if cause.lacks_choose_keys() => CHECK_SETTINGS,
             Self::NoKey { cause, .. } | Self::StorageKey(cause) => return cause.help(),
@@ -362,13 +362,13 @@ impl Error {
                 if let [(_, cause)] = &attempts[..]
                     && let Some(help) = cause.help() =>
             {
-                help
+                return Some(help);
             }
             Self::Closed { attempts, .. }
                 if let Some(help) =
                     attempts.iter().find_map(|(_, cause)| cause.provider_help()) =>
             {
-                help
+                return Some(help);
             }
             // AES-GCM cannot tell a wrong key from damaged data. Someone with an outdated key believes
             // it to be right, and can decrypt an old backup, so this must not advise restoring one.
@@ -378,7 +378,8 @@ impl Error {
             Self::Seal { .. } | Self::Unproven { .. } => "check the method's settings",
             Self::Recovery(_) => "`keyhost state inspect` lists a file's recovery keys",
             _ => return None,
-        })
+        };
+        Some(text.into())
     }
 }
 
@@ -399,11 +400,11 @@ impl Explain for Error {
                 "{user} expired while its values were in use",
                 help = "give it a longer lifetime"
             ),
-            Self::Lease(text) => Message::parse(text),
+            Self::Lease(text) => text.clone(),
             Self::Contract { address, breach } => message!(
                 "the component \"{}\" violated the contract for {address}",
                 address.kind(),
-                cause = Message::parse(breach)
+                cause = breach
             ),
             Self::Metadata { address, cause } => message!("{address}: ", then = cause),
             Self::Weak { address, weakness } => message!(
@@ -436,23 +437,23 @@ impl Explain for Error {
                 "the store's key is damaged",
                 help = "restore the store from a backup, or delete it and store the tokens again"
             ),
-            Self::Token { host, problem } => message!(
-                "the token for {host} cannot be ",
-                then = Message::parse(problem)
-            ),
+            Self::Token { host, problem } => {
+                message!("the token for {host} cannot be ", then = problem)
+            }
             Self::Envelope(error) => error.explain(),
             Self::Plain => message!(
                 "the file is not encrypted, and the configuration has no unencrypted method",
-                help = "encrypt it with `keyhost state encrypt`"
+                help = "encrypt it with `{}`",
+                command!("state encrypt")
             ),
-            Self::Method(text) => Message::parse(text),
+            Self::Method(text) => text.clone(),
             Self::Closed {
                 attempts,
                 metadata_keys,
             } => explain_attempts(attempts, metadata_keys),
             Self::NoKey { method, cause } => message!("{method} has no key", cause = cause),
             Self::Seal { method, cause } => {
-                message!("{method} failed to encrypt", cause = Message::parse(cause))
+                message!("{method} failed to encrypt", cause = cause)
             }
             Self::Unproven { method } => message!("{method} cannot decrypt what it just encrypted"),
             Self::Other { message, .. } => message.clone(),
@@ -461,7 +462,7 @@ impl Explain for Error {
                 cause = cause
             )
             .or_help(Some(CHECK_ACCESS)),
-            Self::Recovery(cause) => message!("recovery failed", cause = Message::parse(cause)),
+            Self::Recovery(cause) => message!("recovery failed", cause = cause),
             Self::Unit(error) => error.explain(),
             Self::Tofu(error) => error.explain(),
             Self::Rekey(error) => error.explain(),
@@ -470,7 +471,7 @@ impl Explain for Error {
     }
 }
 
-/// Creates an error that has only a message, like the errors that the agent sends to its clients.
+/// Creates an error that has only a message.
 pub(crate) fn failure(message: impl Explain) -> Error {
     Error::Other {
         message: message.explain(),

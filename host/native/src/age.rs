@@ -17,6 +17,7 @@ use std::sync::Arc;
 
 use keyhost_policy::descriptor::{Attribute, AttributeType};
 use keyhost_secrets::crypto::random;
+use keyhost_secrets::message::Explain;
 use keyhost_secrets::secret::Secret;
 use serde::Deserialize;
 
@@ -106,7 +107,7 @@ impl KeyProvider for Age {
     fn new_key(&self) -> Result<NewKey> {
         let key = random::bytes(KEY_LENGTH)
             .map(Secret::new)
-            .map_err(|error| Error::Failed(error.to_string()))?;
+            .map_err(|error| Error::Failed(error.explain()))?;
         let metadata = self.recipients.wrap(&key, &self.prompter)?;
         Ok(NewKey { key, metadata })
     }

@@ -13,7 +13,7 @@ use std::sync::OnceLock;
 
 use aws_credential_types::Credentials;
 use keyhost_http::Response;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text::sanitize;
 use serde::de::DeserializeOwned;
@@ -109,7 +109,7 @@ impl AwsKms {
 
         response
             .json()
-            .ok_or_else(|| Error::Failed(format!("{} sent an unexpected response", self.service)))
+            .ok_or_else(|| Error::Failed(message!("{} sent an unexpected response", self.service)))
     }
 
     /// An alias names another key in each account, so a wrong login would select a wrong key. An ARN
@@ -129,7 +129,7 @@ impl AwsKms {
             self.key_id,
             help = "log in to an account that the block allows"
         );
-        Err(Error::Failed(message.to_string()))
+        Err(Error::Failed(message))
     }
 
     fn explain_refusal(
@@ -149,7 +149,7 @@ impl AwsKms {
                 cause = refusal.to_string(),
                 help = "allow that action in the IAM policy and the key policy"
             );
-            Error::AccessDenied(message.to_string())
+            Error::AccessDenied(message)
         } else {
             let message = message!(
                 "{service} refused kms:{action} for {key}",
@@ -157,11 +157,7 @@ impl AwsKms {
                 cause = format!("identity: {who}")
             );
             let help = matches!(response.status.as_u16(), 429 | 500..).then_some(TRY_LATER);
-            Error::Failed(
-                login::if_rejected(message, &refusal.kind)
-                    .or_help(help)
-                    .to_string(),
-            )
+            Error::Failed(login::if_rejected(message, &refusal.kind).or_help(help))
         }
     }
 }
@@ -187,13 +183,13 @@ impl KeyProvider for AwsKms {
         Ok(NewKey {
             key: data_key(&generated.plaintext, Some(length))?,
             metadata: serde_json::to_string(&metadata)
-                .map_err(|error| Error::Failed(error.to_string()))?,
+                .map_err(|error| Error::Failed(Message::new(error)))?,
         })
     }
 
     fn stored_key(&self, metadata: &str) -> Result<Secret> {
         let metadata: Metadata =
-            serde_json::from_str(metadata).map_err(|error| Error::Metadata(error.to_string()))?;
+            serde_json::from_str(metadata).map_err(|error| Error::Metadata(Message::new(error)))?;
         let mut request = json!({ "CiphertextBlob": metadata.ciphertext_blob });
         if !metadata.encryption_context.is_empty() {
             request["EncryptionContext"] = json!(metadata.encryption_context);

@@ -3,6 +3,7 @@
 use std::mem;
 use std::path::Path;
 
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::{file, shown_text, text};
 use zeroize::Zeroizing;
@@ -18,7 +19,7 @@ const MAXIMUM_SIZE: usize = 1 << 20;
 /// [`Error::Failed`] that names the path.
 pub(crate) fn read(path: &Path) -> Result<Secret> {
     let mut bytes = file::read(path, MAXIMUM_SIZE).map_err(|error| {
-        Error::Failed(format!(
+        Error::Failed(message!(
             "{} cannot be read: {error}",
             shown_text::path(path)
         ))
@@ -34,6 +35,6 @@ pub(crate) fn read_credential(path: &Path) -> Result<Secret> {
 }
 
 /// Decodes a text file. `name` is its name in errors.
-pub(crate) fn decode(bytes: &[u8], name: &str) -> std::result::Result<Zeroizing<String>, String> {
-    text::decode(bytes).map_err(|error| format!("{name} cannot be read: {error}"))
+pub(crate) fn decode(bytes: &[u8], name: &str) -> std::result::Result<Zeroizing<String>, Message> {
+    text::decode(bytes).map_err(|error| message!("{name} cannot be read: {error}"))
 }

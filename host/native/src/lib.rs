@@ -30,7 +30,7 @@ pub use prompter::Reply;
 pub use prompter::{Prompter, default_prompter};
 pub use provider::{Error, KeyProvider, Native, NewKey, Result, Settings};
 #[doc(hidden)]
-pub use provider::{RESTART_AFTER_LOGIN, TRY_LATER};
+pub use provider::{TRY_LATER, needing_login};
 pub use recipient::Recipient;
 
 /// The native key providers in this build, sorted by name.

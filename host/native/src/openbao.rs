@@ -12,7 +12,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use keyhost_http::{Response, StatusCode};
 use keyhost_policy::descriptor::{Attribute, AttributeType};
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::secret::Secret;
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
@@ -145,7 +145,7 @@ struct OpenBao {
 impl OpenBao {
     fn new(settings: &Settings) -> Result<Self> {
         let attributes: Attributes = remote::attributes(settings)?;
-        let invalid = |message: &str| Err(Error::Configuration(message.to_owned()));
+        let invalid = |message: &str| Err(Error::Configuration(message.into()));
 
         if attributes.key_name.is_empty() {
             return invalid("key_name is empty");
@@ -199,14 +199,11 @@ impl KeyProvider for OpenBao {
             .flatten()
             .any(|warning| warning.contains("associated_data"))
         {
-            return Err(Error::Failed(
-                message!(
-                    "{} does not support associated_data for data keys",
-                    self.server,
-                    help = "use OpenBao 2.5 or later; with Vault, remove associated_data"
-                )
-                .to_string(),
-            ));
+            return Err(Error::Failed(message!(
+                "{} does not support associated_data for data keys",
+                self.server,
+                help = "use OpenBao 2.5 or later; with Vault, remove associated_data"
+            )));
         }
         provider::check_ciphertext(&data.ciphertext)?;
 
@@ -221,12 +218,12 @@ impl KeyProvider for OpenBao {
         Ok(NewKey {
             key: data_key(&data.plaintext, Some(self.key_length))?,
             metadata: serde_json::to_string(&metadata)
-                .map_err(|error| Error::Failed(error.to_string()))?,
+                .map_err(|error| Error::Failed(Message::new(error)))?,
         })
     }
 
     fn stored_key(&self, metadata: &str) -> Result<Secret> {
-        let damaged = |error: &dyn std::error::Error| Error::Metadata(error.to_string());
+        let damaged = |error: &dyn std::error::Error| Error::Metadata(Message::new(error));
         let metadata: Metadata = serde_json::from_str(metadata).map_err(|error| damaged(&error))?;
         let ciphertext = STANDARD
             .decode(metadata.ciphertext)

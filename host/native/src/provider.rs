@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use keyhost_policy::descriptor::{Attribute, Descriptor};
 use keyhost_secrets::env_path::home;
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Explain, Message, Need, message};
 use keyhost_secrets::secret::Secret;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::prompter::Prompter;
@@ -16,36 +17,41 @@ use crate::prompter::Prompter;
 /// The result of a native key provider's operation.
 pub type Result<T> = std::result::Result<T, Error>;
 
-/// Advice for a rejected login. The agent keeps its providers, because some logins work only once.
-pub const RESTART_AFTER_LOGIN: &str = "after you renew a login, restart any running `keyhost exec`";
+/// Marks the message for a rejected login. The agent keeps its providers, because some logins work
+/// only once, so the user must restart it.
+pub fn needing_login(message: Message) -> Message {
+    message
+        .help("after you renew a login, restart any running `keyhost exec`")
+        .needing(Need::Login)
+}
 
 /// Advice for HTTP 429 and for a server error.
 pub const TRY_LATER: &str = "the service is overloaded or unavailable; try again later, or read states with a recovery key and `--recovery-identity FILE`; see docs/guide/recovery.md#the-key-service-is-down";
 
 /// An error from a native key provider. Messages never contain a credential.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 #[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum Error {
     /// The provider's block is invalid.
-    Configuration(String),
+    Configuration(Message),
     /// The stored metadata is damaged or belongs to another provider.
-    Metadata(String),
+    Metadata(Message),
     /// A key could not be generated or decrypted.
-    Failed(String),
+    Failed(Message),
     /// This user cannot decrypt the key, although other users might. If the round-trip check of a
     /// new key fails with this error, and only then, the user is treated as having encrypt-only
     /// access.
-    AccessDenied(String),
+    AccessDenied(Message),
 }
 
 impl Explain for Error {
     fn explain(&self) -> Message {
         match self {
             Self::Configuration(text) | Self::Failed(text) | Self::AccessDenied(text) => {
-                Message::parse(text)
+                text.clone()
             }
-            Self::Metadata(reason) => message!("invalid metadata: ", then = Message::parse(reason)),
+            Self::Metadata(reason) => message!("invalid metadata: ", then = reason),
         }
     }
 }
@@ -178,7 +184,7 @@ pub(crate) fn check_ciphertext(ciphertext: &str) -> Result<()> {
         1..=MAXIMUM_CIPHERTEXT_LENGTH => return Ok(()),
         _ => "a ciphertext that is too long",
     };
-    Err(Error::Failed(format!("the service sent {problem}")))
+    Err(Error::Failed(message!("the service sent {problem}")))
 }
 
 /// A decoded configuration block.
@@ -196,7 +202,8 @@ impl Settings {
     /// Deserializes the non-secret attributes.
     pub(crate) fn read<T: DeserializeOwned>(&self) -> Result<T> {
         let attributes = Value::Object(self.attributes.clone());
-        serde_json::from_value(attributes).map_err(|error| Error::Configuration(error.to_string()))
+        serde_json::from_value(attributes)
+            .map_err(|error| Error::Configuration(Message::new(error)))
     }
 
     /// Returns a secret attribute. An empty one, such as from an unset variable, counts as absent.

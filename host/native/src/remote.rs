@@ -6,7 +6,7 @@ use std::iter::successors;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use keyhost_http::ErrorKind;
-use keyhost_secrets::message::Explain;
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -18,11 +18,11 @@ const UNREACHABLE: &str = "check the address and the network; if the service is 
 impl From<keyhost_http::Error> for Error {
     fn from(error: keyhost_http::Error) -> Self {
         match error.kind() {
-            ErrorKind::Configuration => Self::Configuration(error.to_string()),
+            ErrorKind::Configuration => Self::Configuration(error.explain()),
             ErrorKind::Connection | ErrorKind::Timeout => {
-                Self::Failed(error.explain().or_help(Some(UNREACHABLE)).to_string())
+                Self::Failed(error.explain().or_help(Some(UNREACHABLE)))
             }
-            _ => Self::Failed(error.to_string()),
+            _ => Self::Failed(error.explain()),
         }
     }
 }
@@ -36,7 +36,7 @@ pub(crate) fn variable(name: &str) -> Option<String> {
 /// unset.
 pub(crate) fn attributes<T: DeserializeOwned>(settings: &Settings) -> Result<T> {
     serde_json::from_value(without_unset(settings.attributes.clone()))
-        .map_err(|error| Error::Configuration(error.to_string()))
+        .map_err(|error| Error::Configuration(Message::new(error)))
 }
 
 /// Removes an object's unset fields. Nested maps are left unchanged, because an empty string is a
@@ -72,7 +72,7 @@ pub(crate) fn data_key(base64: &str, requested: Option<usize>) -> Result<Secret>
         .map_err(|_| Error::Failed("the service returned a key that is not base64".into()))?;
 
     match requested {
-        Some(length) if length != key.len() => Err(Error::Failed(format!(
+        Some(length) if length != key.len() => Err(Error::Failed(message!(
             "the service returned a key of {} bytes instead of {length}",
             key.len()
         ))),

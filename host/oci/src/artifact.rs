@@ -4,6 +4,7 @@ use std::path::Path;
 
 use keyhost_config::components::ComponentConfig;
 use keyhost_policy::limits::Limit;
+use keyhost_secrets::message::{advice, command};
 use keyhost_secrets::sha256::Digest;
 
 use crate::cases;
@@ -59,9 +60,10 @@ impl Artifact {
     pub fn check_pin(&self, sha256: Digest) -> Result<()> {
         let published = parse_digest(&self.layout.component.digest)?;
         check_digest("the component", sha256, published).map_err(|error| {
-            error.with_help(
-                "`source` and `sha256` name different components; `keyhost add` writes both",
-            )
+            error.with_help(advice!(
+                "`source` and `sha256` name different components; `{}` writes both",
+                command!("add")
+            ))
         })
     }
 
@@ -119,8 +121,9 @@ pub fn pull(
             ErrorKind::InvalidInput,
             "it needs a digest in `source`, and a `sha256`",
         )
-        .with_help(format!(
-            "run `keyhost add {reference}` to review and pin it"
+        .with_help(advice!(
+            "run `{}` to review and pin it",
+            command!("add {reference}")
         )));
     };
 

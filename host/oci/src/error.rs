@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use keyhost_secrets::message::{Explain, Message};
+use keyhost_secrets::message::{Advice, Explain, Message};
 use keyhost_secrets::shown_text;
 
 /// A result with this crate's [`Error`].
@@ -62,7 +62,7 @@ pub struct Error {
     kind: ErrorKind,
     /// The summary, then the distinct causes.
     lines: Vec<String>,
-    help: Option<String>,
+    help: Option<Advice>,
     /// The HTTP status, if the registry responded with one that has no [`ErrorKind`] of its own.
     pub(crate) status: Option<u16>,
 }
@@ -100,8 +100,8 @@ impl Error {
 
     /// Sets or replaces the `help:` line.
     #[must_use]
-    pub fn with_help(mut self, help: impl fmt::Display) -> Self {
-        self.help = Some(shown_text::sanitize(&help.to_string()));
+    pub fn with_help(mut self, help: impl Into<Advice>) -> Self {
+        self.help = Some(help.into().sanitized());
         self
     }
 
@@ -121,7 +121,7 @@ impl Explain for Error {
     fn explain(&self) -> Message {
         Message::new(&self.lines[0])
             .causes(&self.lines[1..])
-            .or_help(self.help.as_deref())
+            .or_help(self.help.as_ref())
     }
 }
 

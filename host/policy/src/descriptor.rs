@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 /// The attribute that is reserved for the host in every key provider block.
@@ -122,7 +123,7 @@ pub struct Output {
 }
 
 /// A descriptor violates the plugin API's rules.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 #[error("invalid descriptor: {0}")]
 pub struct InvalidDescriptor(String);
 

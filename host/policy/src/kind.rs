@@ -2,11 +2,13 @@
 
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
+
 /// The version of the plugin API.
 pub const CONTRACT: &str = "0.2.0";
 
 /// A kind of plugin. Each has a WIT world in the plugin API.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum PluginKind {
     /// A source of encryption keys.
     KeyProvider,

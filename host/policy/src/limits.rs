@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use keyhost_secrets::message::{Explain, Message, message};
+use serde::{Deserialize, Serialize};
 
 use crate::duration;
 
 /// A limit, as named in a `limits` block.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Limit {
     /// All memories and tables of an instance together, in bytes.
@@ -193,7 +194,7 @@ impl Limits {
 }
 
 /// A component exceeded a limit.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LimitExceeded {
     /// The limit.
     pub limit: Limit,

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use keyhost_secrets::message::Message;
+
 /// The severity of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
@@ -45,8 +47,8 @@ pub trait LogSink: Send + Sync {
     fn record(&self, component: &str, level: Level, message: &str);
 
     /// Records a warning from the host about `subject`, such as a key provider's address.
-    fn warn(&self, subject: &str, message: &str) {
-        self.record(subject, Level::Warn, message);
+    fn warn(&self, subject: &str, message: &Message) {
+        self.record(subject, Level::Warn, &message.to_string());
     }
 
     /// Records a message of a component that runs without redaction, in both forms.

@@ -17,7 +17,7 @@ use keyhost_components::Official;
 use keyhost_policy::grants::Grants;
 use keyhost_policy::kind::PluginKind;
 use keyhost_policy::limits::{Limit, Limits};
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Explain, Message, command, message};
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::threads::side_by_side;
 use keyhost_secrets::{file, shown_text};
@@ -254,8 +254,8 @@ impl<'a> Request<'a> {
     fn invalid(&self, error: &wasmtime::Error) -> Refused {
         // Wasmtime's own errors may quote the file.
         let reason = match error.downcast_ref::<Message>() {
-            Some(own) => own.to_string(),
-            None => message!("{error:#}").sanitized_line(),
+            Some(own) => own.clone(),
+            None => message!("{error:#}").sanitized_line().into(),
         };
         Refused::Invalid(self.path.to_owned(), reason)
     }
@@ -269,8 +269,8 @@ fn read_file(path: &Path, limits: &Limits) -> Result<Vec<u8>, Refused> {
     let mut bytes = file::read(path, maximum).map_err(|error| {
         let length = path.metadata().map_or(0, |metadata| metadata.len());
         match limits.check(Limit::ComponentSize, length) {
-            Err(exceeded) => refused(format!("is too large: {exceeded}")),
-            Ok(()) => refused(format!("cannot be read: {error}")),
+            Err(exceeded) => refused(message!("is too large: {exceeded}")),
+            Ok(()) => refused(message!("cannot be read: {error}")),
         }
     })?;
 
@@ -279,7 +279,7 @@ fn read_file(path: &Path, limits: &Limits) -> Result<Vec<u8>, Refused> {
             "is a Git LFS pointer",
             help = "run `git lfs install` and `git lfs pull`"
         );
-        return Err(refused(message.to_string()));
+        return Err(refused(message));
     }
 
     Ok(mem::take(&mut *bytes))
@@ -311,7 +311,7 @@ pub struct Contents {
 #[non_exhaustive]
 pub enum Refused {
     /// The file cannot be read, or is too large.
-    Source(PathBuf, String),
+    Source(PathBuf, Message),
     /// The file does not have the pinned digest.
     Pin {
         /// The file.
@@ -324,9 +324,9 @@ pub enum Refused {
     /// The file is not a keyhost plugin, or has an import that is not granted.
     Interface(PathBuf, InterfaceError),
     /// The compile cache cannot be located or written. The component is not at fault.
-    Cache(String),
+    Cache(Message),
     /// The component does not compile, or imports a function that the host does not have.
-    Invalid(PathBuf, String),
+    Invalid(PathBuf, Message),
     /// The component store does not have the pinned component.
     NotDownloaded(PathBuf),
     /// The file in the component store does not have the pinned digest.
@@ -336,11 +336,9 @@ pub enum Refused {
 impl Explain for Refused {
     fn explain(&self) -> Message {
         match self {
-            Self::Source(path, reason) => message!(
-                "the component {} ",
-                shown_text::path(path),
-                then = Message::parse(reason)
-            ),
+            Self::Source(path, reason) => {
+                message!("the component {} ", shown_text::path(path), then = reason)
+            }
             Self::Pin {
                 path,
                 expected,
@@ -350,23 +348,26 @@ impl Explain for Refused {
                 shown_text::path(path),
                 cause = format!("expected {expected}"),
                 cause = format!("found    {actual}"),
-                help = "restore the pinned file, or review the new one and run `keyhost pin`"
+                help = "restore the pinned file, or review the new one and run `{}`",
+                command!("pin")
             ),
             Self::Interface(path, error) => message!("{} ", shown_text::path(path), then = error),
-            Self::Cache(reason) => Message::parse(reason),
+            Self::Cache(reason) => reason.clone(),
             Self::Invalid(path, reason) => {
                 let path = shown_text::path(path);
-                message!("{path} cannot be used", cause = Message::parse(reason))
+                message!("{path} cannot be used", cause = reason)
             }
             Self::NotDownloaded(path) => message!(
                 "the component has not been downloaded",
                 cause = format!("{} does not exist", shown_text::path(path)),
-                help = "run `keyhost pull`; without a network, set KEYHOST_COMPONENT_DIR to a directory that it has filled"
+                help = "run `{}`; without a network, set KEYHOST_COMPONENT_DIR to a directory that it has filled",
+                command!("pull")
             ),
             Self::DamagedDownload(path) => message!(
                 "the downloaded component {} does not match its pinned digest",
                 shown_text::path(path),
-                help = "run `keyhost pull` to restore it"
+                help = "run `{}` to restore it",
+                command!("pull")
             ),
         }
     }

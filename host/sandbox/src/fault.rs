@@ -8,6 +8,7 @@ use keyhost_secrets::crypto::kdf::BudgetError;
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::shown_text::{self, Redactions};
 use keyhost_storage::StorageError;
+use serde::{Deserialize, Serialize};
 use wasmtime::{FrameInfo, Store, Trap, WasmBacktrace};
 use wasmtime_wasi::I32Exit;
 
@@ -21,7 +22,7 @@ const MAXIMUM_FRAMES: usize = 20;
 const MAXIMUM_MANGLED: usize = 1 << 10;
 
 /// The host stopped a guest, or the guest trapped.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 #[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum Fault {
@@ -37,7 +38,7 @@ pub enum Fault {
     },
     /// The storage backend failed. This ends the call, so that the component cannot hide the
     /// failure.
-    Storage(String),
+    Storage(Message),
     /// The host could not run the guest.
     Internal(String),
     /// A derivation exceeds the memory budget of the process.
@@ -53,7 +54,7 @@ impl Explain for Fault {
                 "the component trapped: {reason}{}",
                 in_function(function.as_deref())
             ),
-            Self::Storage(reason) => Message::parse(reason),
+            Self::Storage(reason) => reason.clone(),
             Self::Internal(reason) => message!("failed to run the component: {reason}"),
             Self::Budget(error) => error.explain(),
         }
@@ -78,7 +79,7 @@ impl Fault {
             return Self::Budget(exceeded.clone());
         }
         if let Some(failure) = error.downcast_ref::<StorageError>() {
-            return Self::Storage(failure.to_string());
+            return Self::Storage(failure.explain());
         }
 
         let meter = &store.data().meter;

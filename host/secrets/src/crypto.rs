@@ -1,6 +1,8 @@
 //! The cryptography that the host performs for guests. It runs natively, where the sandbox cannot
 //! interrupt it, so callers must apply their limits before starting an operation.
 
+use serde::{Deserialize, Serialize};
+
 use crate::message::{Explain, Message, message};
 
 pub mod aead;
@@ -46,12 +48,12 @@ impl HashFunction {
 }
 
 /// A failed cryptographic operation.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 #[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum CryptoError {
     /// A parameter is invalid or out of range.
-    InvalidParameter(String),
+    InvalidParameter(Message),
     /// The ciphertext was modified, or encrypted with another key or associated data.
     AuthenticationFailed,
 }
@@ -59,7 +61,7 @@ pub enum CryptoError {
 impl Explain for CryptoError {
     fn explain(&self) -> Message {
         match self {
-            Self::InvalidParameter(reason) => Message::parse(reason),
+            Self::InvalidParameter(reason) => reason.clone(),
             Self::AuthenticationFailed => {
                 message!("authentication failed: wrong key, wrong associated data, or changed data")
             }

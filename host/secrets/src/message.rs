@@ -3,9 +3,11 @@
 //! Untrusted text must go through [`shown_text::sanitize`](crate::shown_text::sanitize) before it
 //! becomes part of a message, so that it cannot add lines.
 
+mod suggestion;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
 use std::fmt::{self, Display};
 use std::{io, mem};
 
@@ -13,7 +15,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::shown_text;
 
-pub use crate::__message as message;
+pub use crate::{advice, command, explained as message};
+pub use suggestion::{Advice, Argument, Command};
 
 const INDENT: &str = "  ";
 const HELP: &str = "help: ";
@@ -23,10 +26,22 @@ const HELP: &str = "help: ";
 pub struct Message {
     summary: String,
     causes: Vec<String>,
-    advice: Vec<String>,
+    advice: Vec<Advice>,
+    #[serde(default)]
+    needs: BTreeSet<Need>,
     /// How many bytes at the end of the summary are its place, from `at`.
     #[serde(skip)]
     place_length: usize,
+}
+
+/// Something that a failed operation lacked. A [`Message`] keeps the needs of its causes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Need {
+    /// A login is missing, has expired or was rejected.
+    Login,
+    /// A prompt on the terminal might have prevented the failure.
+    Terminal,
 }
 
 impl std::error::Error for Message {}
@@ -35,24 +50,9 @@ impl Message {
     /// A message without advice. If `text` has indented lines, as a quoted diagnostic does, they
     /// become its causes.
     pub fn new(text: impl Display) -> Self {
-        Self::from_lines(text.to_string().lines())
-    }
-
-    /// Recovers a message from its text.
-    ///
-    /// Some error variants and callbacks hold a whole message in a `String`. Everything else passes
-    /// the [`Message`].
-    pub fn parse(text: &str) -> Self {
+        let text = text.to_string();
+        trace_flat(&text); //TRACE
         let mut lines = text.lines();
-        let summary = lines.next();
-        let advice = lines.clone().filter_map(|line| line.strip_prefix(HELP));
-        let causes = lines.filter(|line| !line.starts_with(HELP));
-
-        let message = Self::from_lines(summary.into_iter().chain(causes));
-        advice.fold(message, Self::help)
-    }
-
-    fn from_lines<'a>(mut lines: impl Iterator<Item = &'a str>) -> Self {
         let mut message = Self {
             summary: lines.next().unwrap_or_default().to_owned(),
             ..Self::default()
@@ -92,13 +92,15 @@ impl Message {
 
         *self.last_line() += &rest.summary;
         self.causes.extend(rest.causes);
+        self.needs.extend(rest.needs);
         rest.advice.into_iter().fold(self, Self::help)
     }
 
     /// Adds advice, unless the message already has the same.
     #[must_use]
-    pub fn help(mut self, advice: impl Display) -> Self {
-        let advice = advice.to_string();
+    pub fn help(mut self, advice: impl Into<Advice>) -> Self {
+        let advice = advice.into();
+        trace_command(&advice); //TRACE
         if !self.advice.contains(&advice) {
             self.advice.push(advice);
         }
@@ -107,7 +109,7 @@ impl Message {
 
     /// Adds general advice, unless the message has any of its own.
     #[must_use]
-    pub fn or_help(self, advice: Option<&str>) -> Self {
+    pub fn or_help(self, advice: Option<impl Into<Advice>>) -> Self {
         match advice {
             Some(advice) if self.advice.is_empty() => self.help(advice),
             _ => self,
@@ -122,14 +124,10 @@ impl Message {
     }
 
     /// Replaces each piece of advice.
-    #[doc(hidden)]
     #[must_use]
-    pub fn map_advice(mut self, replace: impl Fn(&str) -> String) -> Self {
+    pub fn map_advice(mut self, replace: impl Fn(Advice) -> Advice) -> Self {
         let advice = mem::take(&mut self.advice);
-        advice
-            .iter()
-            .map(|line| replace(line))
-            .fold(self, Self::help)
+        advice.into_iter().map(replace).fold(self, Self::help)
     }
 
     /// Removes `subject` from the start of the summary, for a caller that names the subject itself.
@@ -160,13 +158,25 @@ impl Message {
         self
     }
 
+    /// Records what the operation lacked.
+    #[must_use]
+    pub fn needing(mut self, need: Need) -> Self {
+        self.needs.insert(need);
+        self
+    }
+
+    /// Whether the operation, or one that caused its failure, lacked this.
+    pub fn needs(&self, need: Need) -> bool {
+        self.needs.contains(&need)
+    }
+
     /// What failed.
     pub fn summary(&self) -> &str {
         &self.summary
     }
 
     /// What the user can do about it.
-    pub fn advice(&self) -> &[String] {
+    pub fn advice(&self) -> &[Advice] {
         &self.advice
     }
 
@@ -183,15 +193,24 @@ impl Message {
         self
     }
 
+    /// The whole text, as part of a report that keeps the commands as data.
+    pub fn with_commands(&self) -> Advice {
+        let text = Advice::from(self.clone().without_help().to_string());
+        self.advice
+            .iter()
+            .fold(text, |text, advice| text + "\n" + HELP + advice)
+    }
+
     /// The text on one line, for a JSON field or a row of a report.
     pub fn one_line(&self) -> String {
-        let causes = self.causes.iter().flat_map(|cause| [": ", cause]);
-        let advice = self.advice.iter().flat_map(|advice| ["; ", advice]);
-        [&*self.summary]
-            .into_iter()
-            .chain(causes)
-            .chain(advice)
-            .collect()
+        let mut line = self.summary.clone();
+        for cause in &self.causes {
+            line.extend([": ", cause]);
+        }
+        for advice in &self.advice {
+            line.extend(["; ", &advice.to_string()]);
+        }
+        line
     }
 
     /// Like [`Message::one_line`], for a message that contains untrusted text.
@@ -231,11 +250,43 @@ impl Display for Message {
             write!(formatter, "\n{INDENT}{cause}")?;
         }
         for advice in &self.advice {
-            write!(formatter, "\n{}", help_line(advice))?;
+            write!(formatter, "\n{}", help_line(&advice.to_string()))?;
         }
         Ok(())
     }
 }
+
+impl From<&str> for Message {
+    fn from(text: &str) -> Self {
+        Self::new(text)
+    }
+}
+
+impl From<String> for Message {
+    fn from(text: String) -> Self {
+        Self::new(text)
+    }
+}
+
+//TRACE
+fn trace(kind: &str, text: &str) {
+    use std::io::Write;
+    if let Ok(mut file) = std::fs::File::options().append(true).open("/tmp/flat.log") {
+        let _ = file.write_all(format!("{kind} {text:?}\n").as_bytes());
+    }
+}
+fn trace_flat(text: &str) {
+    if text.contains("\nhelp: ") {
+        trace("FLAT", text);
+    }
+}
+pub fn trace_command(advice: &Advice) {
+    let text = advice.render(|_| String::new());
+    if text.contains("`keyhost ") || text.contains("  keyhost ") {
+        trace("TEXT", &text);
+    }
+}
+//ENDTRACE
 
 /// The line for a piece of advice, which may also follow a command that succeeded.
 pub fn help_line(advice: &str) -> String {
@@ -300,36 +351,35 @@ impl<T: Explain + ?Sized> Explain for Box<T> {
 ///
 /// - `cause = ERROR` and `then = ERROR`, for anything that implements `Explain`
 /// - `causes = ITERATOR`
-/// - `help = "FORMAT", ARGUMENTS…`
+/// - `help = "FORMAT", ARGUMENTS…`, as for [`advice!`]
 ///
 /// Pass an error as `cause` or `then`. Inside the format string, its advice would become text.
-#[doc(hidden)]
 #[macro_export]
-macro_rules! __message {
+macro_rules! explained {
     ($text:literal $($rest:tt)*) => {
-        $crate::__message!(@format [$crate::message::Message::new] [$text] $($rest)*)
+        $crate::explained!(@format [$crate::message::Message::new] [::std::format] [$text] $($rest)*)
     };
 
     // Collects the arguments of a format string, up to the next keyword.
-    (@format [$($call:tt)*] [$($format:tt)*] $(, $($keyword:ident = $($rest:tt)*)?)?) => {
-        $crate::__message!(
-            @next [$($call)*(::std::format!($($format)*))] $($($keyword = $($rest)*)?)?
+    (@format [$($call:tt)*] [$($build:tt)*] [$($format:tt)*] $(, $($keyword:ident = $($rest:tt)*)?)?) => {
+        $crate::explained!(
+            @next [$($call)*($($build)*!($($format)*))] $($($keyword = $($rest)*)?)?
         )
     };
-    (@format $call:tt [$($format:tt)*], $argument:expr $(, $($rest:tt)*)?) => {
-        $crate::__message!(@format $call [$($format)*, $argument] $(, $($rest)*)?)
+    (@format $call:tt $build:tt [$($format:tt)*], $argument:expr $(, $($rest:tt)*)?) => {
+        $crate::explained!(@format $call $build [$($format)*, $argument] $(, $($rest)*)?)
     };
 
     (@next [$($message:tt)*]) => {
         $($message)*
     };
     (@next [$($message:tt)*] help = $text:literal $($rest:tt)*) => {
-        $crate::__message!(@format [$($message)*.help] [$text] $($rest)*)
+        $crate::explained!(@format [$($message)*.help] [$crate::advice] [$text] $($rest)*)
     };
     (@next [$($message:tt)*] causes = $causes:expr $(, $($rest:tt)*)?) => {
-        $crate::__message!(@next [$($message)*.causes($causes)] $($($rest)*)?)
+        $crate::explained!(@next [$($message)*.causes($causes)] $($($rest)*)?)
     };
     (@next [$($message:tt)*] $method:ident = $error:expr $(, $($rest:tt)*)?) => {
-        $crate::__message!(@next [$($message)*.$method(&$error)] $($($rest)*)?)
+        $crate::explained!(@next [$($message)*.$method(&$error)] $($($rest)*)?)
     };
 }

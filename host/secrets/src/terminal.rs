@@ -3,9 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock, OnceLock};
 
-use crate::message::Message;
-
-const USE_FOREGROUND: &str = "if a prompt is needed, exit the shell and run the command in the foreground, as `keyhost exec -- COMMAND`";
+use crate::message::{Message, Need, command, message};
 
 static IS_RELEASED: AtomicBool = AtomicBool::new(false);
 
@@ -21,16 +19,13 @@ pub fn is_released() -> bool {
 
 /// The cause of a failure that a prompt on the terminal might have prevented.
 pub fn unavailable() -> Message {
-    Message::new("`keyhost exec` cannot prompt on the terminal, because it is in the background")
-        .help(USE_FOREGROUND)
-}
-
-/// Whether [`unavailable`] is among the causes of a failure.
-pub fn was_needed(failure: &Message) -> bool {
-    failure
-        .advice()
-        .iter()
-        .any(|advice| advice == USE_FOREGROUND)
+    message!(
+        "`keyhost exec` cannot prompt on the terminal, because it is in the background",
+        help =
+            "if a prompt is needed, exit the shell and run the command in the foreground, as `{}`",
+        command!("exec -- COMMAND")
+    )
+    .needing(Need::Terminal)
 }
 
 /// Set on Ctrl-C by a program that finishes its work in progress before it exits. No prompt may

@@ -20,7 +20,7 @@ pub enum StorageError {
     Authority(String, String),
     /// The server is unreachable or refuses to serve. Holds the location, and the reason with
     /// advice.
-    Unavailable(String, String),
+    Unavailable(String, Message),
     /// Another process held the file's lock for longer than the timeout.
     Busy(String, Duration),
     /// The file is not a valid store, and was not replaced. Holds the path and the reason.
@@ -34,7 +34,7 @@ pub enum StorageError {
     /// An entry failed to decrypt. Holds the entry's name, as `KEY in BUCKET`.
     Changed(String),
     /// A read or write failed. Holds the location and the reason.
-    Failed(String, String),
+    Failed(String, Message),
     /// The store has encrypted entries, but their encryption key is missing.
     MissingKey,
 }
@@ -52,10 +52,9 @@ impl Explain for StorageError {
                 cause = reason,
                 help = "use a PEM file with the server's CA certificate"
             ),
-            Self::Unavailable(location, reason) => message!(
-                "the store at {location} is not available",
-                cause = Message::parse(reason)
-            ),
+            Self::Unavailable(location, reason) => {
+                message!("the store at {location} is not available", cause = reason)
+            }
             Self::Busy(path, timeout) => message!(
                 "another process has locked the store {path} for more than {} s",
                 timeout.as_secs_f32(),
@@ -85,10 +84,9 @@ impl Explain for StorageError {
                 cause = "the entry was modified, or encrypted with another key",
                 help = "delete it, or restore the store from a backup"
             ),
-            Self::Failed(location, reason) => message!(
-                "the store at {location} failed",
-                cause = Message::parse(reason)
-            ),
+            Self::Failed(location, reason) => {
+                message!("the store at {location} failed", cause = reason)
+            }
             Self::MissingKey => message!(
                 "the store has entries, but its encryption key is missing",
                 help = "restore it from a backup, or store the tokens again; on Redis, set maxmemory-policy to noeviction"

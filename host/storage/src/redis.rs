@@ -102,7 +102,7 @@ impl RedisStorage {
         let place = self.place.clone();
         let unusable = |path, reason: String| {
             let reason = format!("cannot use {}: {reason}", shown_text::path(path));
-            StorageError::Unavailable(place.clone(), reason)
+            StorageError::Unavailable(place.clone(), reason.into())
         };
         self.certificates.client_tls = Some(ClientTlsConfig {
             client_cert: read_pem::<CertificateDer<'_>>(certificate, "certificate")

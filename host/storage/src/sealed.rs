@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use keyhost_secrets::crypto::aead;
+use keyhost_secrets::message::Explain;
 use keyhost_secrets::secret::Secret;
 
 use crate::error::StorageError;
@@ -90,7 +91,7 @@ impl Bucket {
     fn seal(&self, key: &str, value: &[u8]) -> Result<Vec<u8>, StorageError> {
         let value = Secret::from(value).into_bytes();
         aead::seal_in_place(&self.storage.key, value, &self.associated_data(key))
-            .map_err(|error| StorageError::Failed(self.name.to_string(), error.to_string()))
+            .map_err(|error| StorageError::Failed(self.name.to_string(), error.explain()))
     }
 
     /// Binds a ciphertext to its bucket and key. The encoding is unambiguous, because no bucket

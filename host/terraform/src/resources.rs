@@ -20,7 +20,7 @@ use keyhost_policy::kind::PluginKind;
 use keyhost_policy::log::{Level, LogSink};
 use keyhost_sandbox::component::cache::Cache;
 use keyhost_sandbox::plugins::ephemeral_resource::Lease as HostLease;
-use keyhost_secrets::message::Explain;
+use keyhost_secrets::message::{Explain, Message};
 use keyhost_terraform_plugin::{Diagnostic, EphemeralResources, Lease, Opened, ResourceType};
 use parking_lot::Mutex;
 use serde_json::{Map, Value};
@@ -53,7 +53,7 @@ impl LogSink for PluginLog {
         }
     }
 
-    fn warn(&self, subject: &str, message: &str) {
+    fn warn(&self, subject: &str, message: &Message) {
         self.push(format!("{subject}: {message}"));
     }
 }
@@ -121,7 +121,7 @@ impl Provider {
 fn components(config: Config, log: Arc<PluginLog>) -> Result<Components<'static>, Diagnostic> {
     let config: &'static Config = Box::leak(Box::new(config));
 
-    let warn = |text: &str| log_line(&format!("warning: {text}"));
+    let warn = |warning: &Message| log_line(&format!("warning: {warning}"));
     let cache = defaults::cache().map_or_else(Cache::none, |directory| {
         Cache::new(directory, Box::new(warn))
     });
@@ -242,7 +242,7 @@ impl EphemeralResources for Provider {
 
     fn report_unclosed(&self, error: &Diagnostic) {
         if let Some(agent) = Client::from_environment("".as_ref())
-            && agent.warn(&error.detail)
+            && agent.warn(&Message::new(&error.detail))
         {
             return;
         }

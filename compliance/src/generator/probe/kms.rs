@@ -46,8 +46,8 @@ impl<F: Fn(&str, &Map<String, Value>) -> Option<Value>> Transport for Responder<
     fn post(&self, url: &str, body: &Secret) -> Result<HttpResponse, Error> {
         let Self(respond) = self;
         let request = serde_json::from_slice(body.expose()).unwrap_or_default();
-        let response = respond(url, &request)
-            .ok_or_else(|| Error::Transport("no example response".to_owned()))?;
+        let response =
+            respond(url, &request).ok_or_else(|| Error::Transport("no example response".into()))?;
 
         Ok(HttpResponse::new(
             200,

@@ -16,20 +16,20 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use keyhost_config::lookup::relative_to;
+use keyhost_secrets::message::Command;
 
 use super::suggested::{OptionSet, SuggestedCommand, is_unfinished};
 use super::words::operand;
-use super::{Advice, OtherCommands};
+use super::{CommandContext, OtherCommands};
 
 /// Whether this process has written a command that leaves the user's shell in another directory.
 /// Every later command then starts with a `cd` to an absolute path, so that it works whether or not
 /// the user has seen and run the earlier one. So complete commands in the order of their output.
 static HAS_MOVED: AtomicBool = AtomicBool::new(false);
 
-impl Advice {
-    /// Completes a command or a pipeline. A text stays as it is if [`SuggestedCommand::pipeline`]
-    /// finds that it takes no options, or has them already.
-    pub(crate) fn command(&self, plain: &str) -> String {
+impl CommandContext {
+    /// Completes a command or a pipeline.
+    pub(crate) fn command(&self, plain: &Command) -> String {
         // A subshell would keep the user from appending a missing operand, such as the public key
         // of `team add`.
         if self.other_commands == OtherCommands::Present && !is_unfinished(plain) {
@@ -44,7 +44,7 @@ impl Advice {
     }
 
     /// Like [`Self::command`], for a script whose next line must start in the same directory.
-    pub(crate) fn script_line(&self, plain: &str) -> String {
+    pub(crate) fn script_line(&self, plain: &Command) -> String {
         let line = self.line_without_subshell(plain);
         if line.starts_with("cd ") {
             return format!("({line})");
@@ -52,10 +52,8 @@ impl Advice {
         line
     }
 
-    fn line_without_subshell(&self, plain: &str) -> String {
-        let Some(commands) = SuggestedCommand::pipeline(plain) else {
-            return plain.to_owned();
-        };
+    fn line_without_subshell(&self, plain: &Command) -> String {
+        let commands = Vec::from_iter(plain.pipeline().map(SuggestedCommand::new));
 
         // If the message is about one team key file, `team` commands have advice that selects it.
         // They are never part of a longer pipeline, so the first command decides.

@@ -1,7 +1,7 @@
-//! Builders that aim an [`Advice`] at the module, workspace or team key file of one message.
+//! Builders that aim an [`CommandContext`] at the module, workspace or team key file of one message.
 //!
 //! For example, `keyhost status` covers many modules. For a message about the workspace `live` of
-//! `app`, [`Advice::about`] gives `TF_WORKSPACE=live keyhost exec -- tofu -chdir=app …`.
+//! `app`, [`CommandContext::about`] gives `TF_WORKSPACE=live keyhost exec -- tofu -chdir=app …`.
 //!
 //! Relative paths start in `base`, the working directory, and are adjusted only when printed.
 //! `enter` records a `cd` for every command, which wins over `module` and `options.chdir`.
@@ -19,7 +19,7 @@ use keyhost_config::lookup::relative_to;
 use keyhost_config::paths::canonical;
 use keyhost_config::workspace;
 
-use super::Advice;
+use super::CommandContext;
 use super::options::WORKSPACE;
 use crate::cli::team::PROVIDER;
 use crate::operands::parent;
@@ -30,7 +30,7 @@ static TEAM_CONFIG_HERE: LazyLock<Option<PathBuf>> = LazyLock::new(|| {
     Some(canonical(&found.ok()??))
 });
 
-impl Advice {
+impl CommandContext {
     /// Like [`Self::for_key_file`], for the key file of a state, if one is configured.
     pub(crate) fn for_state(self, module: &Module<'_>, workspace: &str) -> Self {
         match module.key_selector(workspace) {

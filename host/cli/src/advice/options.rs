@@ -1,4 +1,4 @@
-//! The parts of a command line that [`Advice`](super::Advice) records for suggested commands.
+//! The parts of a command line that [`CommandContext`](super::CommandContext) records for suggested commands.
 //!
 //! ```text
 //! TF_WORKSPACE=live  keyhost --var env=prod  rekey --key-file prod.team app

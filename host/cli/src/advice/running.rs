@@ -1,4 +1,4 @@
-//! Records the running command's options as an [`Advice`], so that suggested commands repeat them.
+//! Records the running command's options as an [`CommandContext`], so that suggested commands repeat them.
 //! After `keyhost --var env=prod team rotate`, a message must suggest `team retire` with the same
 //! `--var`, or it would act on another environment's key. [`super::words`] prints the record.
 //!
@@ -19,20 +19,20 @@ use keyhost_config::inputs::OWN_PREFIX;
 use keyhost_config::paths::canonical;
 use parking_lot::Mutex;
 
-use super::Advice;
+use super::CommandContext;
 use super::options::{WORKSPACE, variable_of};
 use crate::cli::team::TeamCommand;
 use crate::cli::values::{method_name, variable};
 use crate::cli::{Cli, Command, Exec, Global, Modules};
 use crate::operands::{in_shell, parent};
 
-/// The environment variable in which `exec` passes on its [`Advice`], as JSON.
+/// The environment variable in which `exec` passes on its [`CommandContext`], as JSON.
 const VARIABLE: &str = "KEYHOST_RUN_ADVICE";
 
-static CURRENT: LazyLock<Mutex<Advice>> =
+static CURRENT: LazyLock<Mutex<CommandContext>> =
     LazyLock::new(|| Mutex::new(inherited().unwrap_or_default()));
 
-pub(crate) fn current() -> Advice {
+pub(crate) fn current() -> CommandContext {
     CURRENT.lock().clone()
 }
 
@@ -53,7 +53,7 @@ pub(crate) fn start(Cli { global, command }: &Cli) {
     }
 
     // A suggested command names the configuration as the user did: `--config` or `KEYHOST_CONFIG`.
-    let mut advice = Advice::plain();
+    let mut advice = CommandContext::plain();
     advice.global.config = global.named_config();
     advice.global.is_config_from_environment = global.named_config() != global.config;
     if let Some(outer) = enclosing {
@@ -116,14 +116,14 @@ pub(crate) fn select_team_key(key: &Selector) {
 /// Lets the keyhost processes below a command repeat this one's options.
 pub(crate) fn pass_on(command: &mut std::process::Command) {
     let advice = current();
-    if advice != Advice::plain()
+    if advice != CommandContext::plain()
         && let Ok(text) = serde_json::to_string(&advice)
     {
         command.env(VARIABLE, text);
     }
 }
 
-impl Advice {
+impl CommandContext {
     /// The advice of a command without options. Recorded relative paths start in `base`.
     fn plain() -> Self {
         Self {
@@ -273,7 +273,7 @@ impl Advice {
     }
 }
 
-fn inherited() -> Option<Advice> {
+fn inherited() -> Option<CommandContext> {
     serde_json::from_str(&env::var(VARIABLE).ok()?).ok()
 }
 

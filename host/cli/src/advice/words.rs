@@ -1,4 +1,4 @@
-//! Writes the shell words of one suggested command, from the fields that [`Advice`] has recorded:
+//! Writes the shell words of one suggested command, from the fields that [`CommandContext`] has recorded:
 //!
 //! ```text
 //! TF_WORKSPACE=live                                from `environment`
@@ -11,7 +11,7 @@
 //! need it, so a suggested command that runs `tofu` gets the same leases as the running one.
 //!
 //! Recorded paths start in `base`, the running command's working directory. The suggested command
-//! runs in [`Advice::run_directory`], which is `entered` after a `cd`, and otherwise `base`.
+//! runs in [`CommandContext::run_directory`], which is `entered` after a `cd`, and otherwise `base`.
 
 use std::path::{Path, PathBuf};
 
@@ -23,7 +23,7 @@ use keyhost_config::paths::identity;
 use super::options::WORKSPACE;
 use super::running::is_pipe;
 use super::suggested::{OptionSet, SuggestedCommand};
-use super::{Advice, config_of};
+use super::{CommandContext, config_of};
 use crate::operands::{in_shell, is_standard_stream};
 
 /// A message must spell `exec`'s program like this, or it gets neither `-chdir` nor another `tofu`.
@@ -32,7 +32,7 @@ const TOFU: &str = "-- tofu ";
 /// Identifies the command of `Finding::ErroredState`, which pushes an unsaved state from a pipe.
 const PUSH_FROM_PIPE: &str = "state push -";
 
-impl Advice {
+impl CommandContext {
     pub(super) fn words(&self, command: &SuggestedCommand<'_>) -> Vec<String> {
         let mut words = self.environment_words();
         words.extend(match command.option_set {

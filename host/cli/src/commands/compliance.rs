@@ -14,7 +14,7 @@ use keyhost_compliance::{Grant, Harness, Report};
 use keyhost_config::components::ComponentConfig;
 use keyhost_config::source::ConfigError;
 use keyhost_policy::log::LogSink;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, advice, command, message};
 use serde_json::{Value, json};
 
 use crate::cli::{Compliance, Global, LogLevel, ReportFormat};
@@ -127,10 +127,10 @@ pub(super) fn harness(global: &Global, command: &Compliance) -> anyhow::Result<H
     }
     if let Some(path) = &command.cases {
         harness = harness.with_cases(path).map_err(|error| {
-            ConfigError::from(
-                Message::new(error)
-                    .help("`keyhost compliance --schema` prints the format of case files"),
-            )
+            ConfigError::from(Message::new(error).help(advice!(
+                "`{}` prints the format of case files",
+                command!("compliance --schema")
+            )))
         })?;
     }
 

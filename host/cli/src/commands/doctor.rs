@@ -37,7 +37,7 @@ use keyhost_config::reference::Address;
 use keyhost_config::target::{Target, TargetName};
 use keyhost_config::{Config, program};
 use keyhost_policy::kind::PluginKind;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, advice, command, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use keyhost_storage::{MemoryStorage, Storage};
@@ -333,7 +333,8 @@ fn check_plugins(global: &Global, config: &Config, has_agent: bool, report: &mut
     if original.is_some() && stored_key() != original {
         let message = message!(
             "only a fallback decrypts the store, so removing that would lose its tokens",
-            help = "run `keyhost credentials list`, or any command that uses the store"
+            help = "run `{}`, or any command that uses the store",
+            command!("credentials list")
         );
         report.add("storage", Err(message.into()));
     }
@@ -401,7 +402,8 @@ fn check_team(providers: &KeyProviders<'_>, report: &mut Report) {
     if team::is_convertible(providers) {
         let message = message!(
             "anyone with the public keys and write access to the backend can forge a state",
-            help = "switch to a team key with `keyhost team convert`"
+            help = "switch to a team key with `{}`",
+            command!("team convert")
         );
         report.note("age", &message);
     }
@@ -420,8 +422,12 @@ fn check_team(providers: &KeyProviders<'_>, report: &mut Report) {
     }
 
     for fallback in key.forgeable_fallbacks().unwrap_or_default() {
-        let help = "run `keyhost rekey`, then `keyhost team retire --remove-fallbacks`";
-        report.note("team", &message!("{fallback}", help = "{help}"));
+        let help = advice!(
+            "run `{}`, then `{}`",
+            command!("rekey"),
+            command!("team retire --remove-fallbacks")
+        );
+        report.note("team", &message!("{fallback}", help = help));
     }
     if let Some(advice) = key.missing_recovery_key() {
         report.note("team", &advice);
@@ -434,10 +440,14 @@ fn check_team(providers: &KeyProviders<'_>, report: &mut Report) {
             .any(|generation| generation.status == "accepted")
     });
     if accepts_earlier {
-        let help = "run `keyhost rekey`, then `keyhost team retire`";
+        let help = advice!(
+            "run `{}`, then `{}`",
+            command!("rekey"),
+            command!("team retire")
+        );
         report.note(
             "team",
-            &message!("earlier generations are still accepted", help = "{help}"),
+            &message!("earlier generations are still accepted", help = help),
         );
     }
 }
@@ -627,7 +637,8 @@ fn check_clients(report: &mut Report) {
         let problem = anyhow::anyhow!(message!(
             "{} links to a program that no longer exists, so tofu ignores the helper",
             files::shown(&link),
-            help = "run `keyhost credentials install` again"
+            help = "run `{}` again",
+            command!("credentials install")
         ));
         report.add("credentials helper", Err(problem));
     }

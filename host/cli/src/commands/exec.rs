@@ -31,7 +31,7 @@ use keyhost::agent::Server;
 use keyhost::tofu::{Invocation, bypass, guard};
 use keyhost_config::inputs::TF_ENCRYPTION;
 use keyhost_config::program::not_started;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{command, message};
 use keyhost_secrets::process::is_output_closed;
 use rustix::process::Pid;
 use serde_json::{Map, Value};
@@ -336,7 +336,8 @@ fn oversized_settings(child: &Command, cause: &io::Error) -> Option<io::Error> {
         "TF_ENCRYPTION needs {} KiB for this many methods and remote states, and Linux limits a variable to {} KiB",
         size.div_ceil(1024),
         MAXIMUM_VARIABLE_SIZE / 1024,
-        help = "save the output of `keyhost init --print hcl` in a .tf file as a committed block, and run tofu without `exec`"
+        help = "save the output of `{}` in a .tf file as a committed block, and run tofu without `exec`",
+        command!("init --print hcl")
     )))
 }
 

@@ -30,9 +30,9 @@ use keyhost_config::syntax::Syntax;
 use keyhost_config::target::TargetName;
 use keyhost_config::template::quote;
 use keyhost_config::{Config, lookup};
-use keyhost_secrets::message::{Message, message, shell_word};
+use keyhost_secrets::message::{Advice, Command, Message, advice, command, message, shell_word};
 
-use crate::advice::{self, Advice};
+use crate::advice::{self, CommandContext};
 use crate::cli::{Global, Guards, Init, InitPrint, Kdf, Search};
 use crate::error::UsageError;
 use crate::global::{lost_config, missing_configs, utf8};
@@ -73,7 +73,7 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     }
 
     if shared.is_none() && !chooses_key(command) && has_keys_only_below(global, &config) {
-        let mut report = String::from(
+        let mut report = Advice::from(
             "kept the configurations below this directory; for a passphrase here too, pass `--kdf pbkdf2`\n",
         );
         protect(global, None, &command.guards, &mut report)?;
@@ -98,7 +98,7 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         ));
     }
 
-    let mut report = if let Some(shared) = shared {
+    let created = if let Some(shared) = shared {
         // A new passphrase would lock out everyone who shares the inherited configuration.
         format!(
             "this directory already uses {}; for a separate passphrase, pass `--kdf pbkdf2`\n",
@@ -109,11 +109,12 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     } else {
         create_config(global, command, &config, inherited.as_deref(), &advice)?
     };
+    let mut report = Advice::from(created);
 
     let used = shared.unwrap_or(&config);
     protect(global, Some(used), &command.guards, &mut report)?;
     if command.recipients.is_some() {
-        report += "\nTo check your access:\n  keyhost doctor\n";
+        report += advice!("\nTo check your access:\n  {}\n", command!("doctor"));
     }
     report += &next_steps(global, &config, used)?;
     files::print(advice.complete(&report))?;
@@ -127,11 +128,11 @@ pub(super) fn protect(
     global: &Global,
     used_config: Option<&Path>,
     guards: &Guards,
-    report: &mut String,
+    report: &mut Advice,
 ) -> anyhow::Result<()> {
     if let Err(error) = lists::update(global, &guard::covered_directory(global), report) {
         // The files that are written already must still be committed.
-        files::print(report.as_str())?;
+        files::print(report.to_string())?;
         return Err(error);
     }
     *report += &guard::install_all(global, used_config, guards)?;
@@ -206,7 +207,8 @@ fn keep_config(global: &Global, command: &Init, config: &Path) -> anyhow::Result
         !chooses_key(command) || is_repeated(command, config),
         message!(
             "{name} already exists",
-            help = "to change keys, add a new method, keep the old one as a fallback, and run `keyhost rekey`; remove the file only if nothing is encrypted yet"
+            help = "to change keys, add a new method, keep the old one as a fallback, and run `{}`; remove the file only if nothing is encrypted yet",
+            command!("rekey")
         )
     );
 
@@ -237,7 +239,7 @@ fn create_config(
     command: &Init,
     config: &Path,
     inherited: Option<&Path>,
-    advice: &Advice,
+    advice: &CommandContext,
 ) -> anyhow::Result<String> {
     check_new_config(global, config)?;
 
@@ -289,7 +291,7 @@ fn check_new_config(global: &Global, config: &Path) -> anyhow::Result<()> {
 }
 
 /// Writes a configuration, and its passphrase if it needs a new one. Returns a report.
-fn write_config(command: &Init, config: &Path, advice: &Advice) -> anyhow::Result<String> {
+fn write_config(command: &Init, config: &Path, advice: &CommandContext) -> anyhow::Result<String> {
     let text = config_text(command, config)?;
     let needs_passphrase = command.recipients.is_none() && command.command.is_empty();
 
@@ -384,7 +386,7 @@ fn check_recipients(file: &str, directory: &Path) -> anyhow::Result<()> {
 }
 
 /// The instructions for encrypting the module beside `config` with the configuration `used`.
-pub(super) fn next_steps(global: &Global, config: &Path, used: &Path) -> anyhow::Result<String> {
+pub(super) fn next_steps(global: &Global, config: &Path, used: &Path) -> anyhow::Result<Advice> {
     let inputs = global.inputs()?;
     // A configuration that does not load gets the usual steps, and no error.
     let is_overridden = inputs.encryption.is_some()
@@ -399,54 +401,63 @@ pub(super) fn next_steps(global: &Global, config: &Path, used: &Path) -> anyhow:
     // `own_method` looks only at the module's files.
     let last = match guard::own_method(files::parent(config)) {
         Some(_) => {
-            "Delete the module's own `encryption` block, and make tofu fail without `keyhost exec`:\n  keyhost init"
+            advice!(
+                "Delete the module's own `encryption` block, and make tofu fail without `keyhost exec`:\n  {}",
+                command!("init")
+            )
         }
         None => {
-            "From now on, run each of your tofu or Terragrunt commands here as:\n  keyhost exec -- COMMAND"
+            advice!(
+                "From now on, run each of your tofu or Terragrunt commands here as:\n  {}",
+                command!("exec -- COMMAND")
+            )
         }
     };
-    Ok(format!(
-        "
+    Ok(advice!("
 TF_ENCRYPTION is set, and overrides this key. To move the states that it encrypts to keyhost, run once:
-  keyhost rekey --migrate-from {}
+  {}
 Then remove the variable from each shell and CI job that runs keyhost:
   unset TF_ENCRYPTION
-{last}
-",
-        shell_word(method)
-    ))
+", command!("rekey --migrate-from {}", shell_word(method))
+    ) + last + "\n")
 }
 
 /// The instructions if `TF_ENCRYPTION` does not override the key.
-fn usual_steps(config: &Path) -> String {
+fn usual_steps(config: &Path) -> Advice {
     let is_module = |directory| Outline::read(directory, &Inputs::default()).is_module;
     let outline = Outline::read(files::parent(config), &Inputs::default());
     match guard::own_method(files::parent(config)) {
-        Some(_) if guard::uses_keyhost(&outline) => String::new(),
-        Some(method) => format!(
+        Some(_) if guard::uses_keyhost(&outline) => Advice::default(),
+        Some(method) => advice!(
             "
 This module has its own `encryption` block. To move its state to keyhost, run once:
-  keyhost rekey --migrate-from {method}
+  {}
 Then delete that block, and make tofu fail without `keyhost exec`:
-  keyhost init
-"
+  {}
+",
+            command!("rekey --migrate-from {method}"),
+            command!("init")
         ),
         // Neither directory is a module, as at the root of a repository.
-        None if !is_module(Path::new(".")) && !is_module(files::parent(config)) => String::from(
+        None if !is_module(Path::new(".")) && !is_module(files::parent(config)) => advice!(
             "
 If states already exist and are unencrypted, run this once:
-  keyhost rekey --migrate-from unencrypted
+  {}
 From now on, run each of your tofu or Terragrunt commands as:
-  keyhost exec -- COMMAND
+  {}
 ",
+            command!("rekey --migrate-from unencrypted"),
+            command!("exec -- COMMAND")
         ),
-        None => String::from(
+        None => advice!(
             "
 If this module already has an unencrypted state, run this once:
-  keyhost rekey --migrate-from unencrypted
+  {}
 From now on, run each command through keyhost, as in:
-  keyhost exec -- tofu apply
+  {}
 ",
+            command!("rekey --migrate-from unencrypted"),
+            command!("exec -- tofu apply")
         ),
     }
 }

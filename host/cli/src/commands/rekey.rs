@@ -6,12 +6,12 @@ use keyhost::envelope::is_encrypted;
 use keyhost::tofu::diagnosis::Finding;
 use keyhost::tofu::{Migration, Module, OtherMethod, Rekeyed};
 use keyhost_config::module::guard_files;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, command, message};
 use keyhost_secrets::shown_text::sanitize;
 
 use super::init::guard::add_after_write;
 use super::init::lists;
-use crate::advice::{self, Advice};
+use crate::advice::{self, CommandContext};
 use crate::cli::{Global, Rekey};
 use crate::key_versions::KeyVersions;
 use crate::modules::{self, Place, ScanPurpose};
@@ -54,7 +54,8 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
         bail!(message!(
             "found no workspace \"{}\"",
             sanitize(name),
-            help = "run `keyhost status` to list the states"
+            help = "run `{}` to list the states",
+            command!("status")
         ));
     }
 
@@ -70,7 +71,7 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
 /// The result for one workspace.
 struct Finished {
     /// The state's result with the advice for its key file, if there is a state.
-    state: Option<(Rekeyed, Advice)>,
+    state: Option<(Rekeyed, CommandContext)>,
     location: String,
     /// The module's unencrypted backups.
     backups: Vec<PathBuf>,
@@ -116,7 +117,7 @@ fn rekey(command: &Rekey, module: &Module<'_>, workspace: &str) -> keyhost::Resu
 
 /// A key file that has something to retire.
 struct Retirement {
-    advice: Advice,
+    advice: CommandContext,
     has_fallback: bool,
 }
 
@@ -169,13 +170,19 @@ impl Report {
         }
     }
 
-    fn add_state(&mut self, command: &Rekey, place: &Place<'_>, result: &Rekeyed, advice: &Advice) {
+    fn add_state(
+        &mut self,
+        command: &Rekey,
+        place: &Place<'_>,
+        result: &Rekeyed,
+        advice: &CommandContext,
+    ) {
         self.key_versions.add(&result.member_versions, advice);
         self.backup_failures
             .extend_from_slice(&result.backup_failures);
         self.old_copies.extend(result.old_copy.clone());
         if result.needs_retire || result.has_forgeable_fallback {
-            let retire = advice.command("keyhost team retire");
+            let retire = advice.command(&command!("team retire"));
             let retirement = self.retirements.entry(retire).or_insert(Retirement {
                 advice: advice.clone(),
                 has_fallback: false,
@@ -252,7 +259,7 @@ impl Report {
         lists::note_changed(self.changed_lists.iter().cloned());
         if !self.old_copies.is_empty() {
             let paths = self.old_copies.iter().map(|path| files::shown(path));
-            let check = advice::current().command("keyhost status --check");
+            let check = advice::current().command(&command!("status --check"));
             stderr::note(&format!(
                 "note: keyhost cannot detect a typo in the new passphrase, so it kept these copies with the old key:\n  {}\nDelete them once `{check}` passes with the passphrase from your records.",
                 Vec::from_iter(paths).join("\n  ")
@@ -272,7 +279,7 @@ impl Report {
                     ("", "earlier generations")
                 };
                 let advice = retirement.advice.clone().among_commands(self.commands());
-                let retire = advice.command(&format!("keyhost team retire{option}"));
+                let retire = advice.command(&command!("team retire{option}"));
                 stderr::note(&format!("To stop accepting {what}, run `{retire}`."));
             }
         }

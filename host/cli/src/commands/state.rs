@@ -19,7 +19,7 @@ use keyhost::unit::StatePaths;
 use keyhost::{StateEncryption, TargetName};
 use keyhost_config::Config;
 use keyhost_config::source::ConfigError;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Message, command, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
 use serde_json::json;
@@ -106,7 +106,8 @@ fn encrypt(global: &Global, command: &StateEncrypt) -> anyhow::Result<()> {
             Contents::Encrypted(_) => {
                 bail!(message!(
                     "the file is already encrypted",
-                    help = "to re-encrypt it with a new key, use `keyhost state rotate`"
+                    help = "to re-encrypt it with a new key, use `{}`",
+                    command!("state rotate")
                 ))
             }
         };
@@ -263,7 +264,7 @@ fn verify(global: &Global, command: &StateVerify) -> anyhow::Result<()> {
                 message!(
                     "{} decrypts the file, but tofu might fail to, because the method was renamed or the metadata was modified",
                     opened.method,
-                    help = "re-encrypt it with `keyhost state rotate`"
+                    help = "re-encrypt it with `{}`", command!("state rotate")
                 )
             );
 
@@ -335,7 +336,7 @@ impl<'a> Targets<'a> {
     }
 
     /// If this user can encrypt files of this `kind` but not decrypt them, returns the reason.
-    fn encrypt_only_reason(&self, kind: Kind) -> Option<String> {
+    fn encrypt_only_reason(&self, kind: Kind) -> Option<Message> {
         let name = self.chosen.unwrap_or(match kind {
             Kind::State => &TargetName::State,
             Kind::Plan => &TargetName::Plan,

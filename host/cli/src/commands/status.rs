@@ -25,7 +25,7 @@ use serde_json::{Value, json};
 
 use self::findings::Findings;
 use self::text::SharedKeys;
-use crate::advice::{self, Advice};
+use crate::advice::{self, CommandContext};
 use crate::cli::{Format, Global, Status};
 use crate::color::Color;
 use crate::error::{self, UsageError};
@@ -115,7 +115,7 @@ fn purpose(global: &Global, command: &Status, without: &[Who]) -> Result<ScanPur
 struct Examined {
     status: tofu::Status,
     /// Adds the options to a suggested command that select the state's key file.
-    advice: Advice,
+    advice: CommandContext,
     /// Who has access to it. Empty unless the purpose is `Prove`.
     access: Access,
     /// The variables whose values it takes from the environment.

@@ -5,7 +5,7 @@
 //! with `keyhost rekey`, and `team retire` then stops accepting the earlier ones.
 //!
 //! [`TeamKey`] has the rules and changes the file. This module calls it, and prints the changes and
-//! the next steps. Those are written as plain commands, to which [`Advice`] adds the options and
+//! the next steps. Those are written as plain commands, to which [`CommandContext`] adds the options and
 //! directories that they need.
 
 mod arguments;
@@ -20,10 +20,10 @@ use keyhost::KeyProviders;
 use keyhost::team::{Access, KeySummary, MAXIMUM_SIZE, Outcome, Retirement, Summary, TeamKey, Who};
 use keyhost_config::Config;
 use keyhost_config::lookup::relative;
-use keyhost_secrets::message::{message, shell_word};
+use keyhost_secrets::message::{advice, command, message, shell_word};
 use zeroize::Zeroizing;
 
-use crate::advice::{self, Advice};
+use crate::advice::{self, CommandContext};
 use crate::cli::team::{Revoked, Team, TeamAdd, TeamCommand, search_for};
 use crate::cli::{Format, Global};
 use crate::error::UsageError;
@@ -41,7 +41,9 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
     if global.recovery_identity.is_some() {
         let message = message!(
             "a recovery key cannot unlock a team key",
-            help = "after losing the key file, run `keyhost team init MEMBER`, then `keyhost rekey --recovery-identity FILE`; if keyhost.hcl has another key, such as one whose service is down, move that file aside first"
+            help = "after losing the key file, run `{}`, then `{}`; if keyhost.hcl has another key, such as one whose service is down, move that file aside first",
+            command!("team init MEMBER"),
+            command!("rekey --recovery-identity FILE")
         );
         return Err(UsageError::new(message).into());
     }
@@ -211,26 +213,31 @@ fn report(
     }
 
     let mut next = if outcome.needs_rekey {
-        format!(
+        advice!(
             "Commit {file}. Once that is merged, move the states to the new generation:
-  keyhost rekey
+  {}
 Then stop accepting the earlier ones:
-  keyhost team retire
+  {}
 ",
+            command!("rekey"),
+            command!("team retire"),
         )
     } else if outcome.retires_states {
-        format!("Commit {file}.\n")
+        advice!("Commit {file}.\n")
     } else {
-        format!("Commit {file}. No state has to change.\n")
+        advice!("Commit {file}. No state has to change.\n")
     };
     if outcome.adds_public_key && !outcome.needs_rekey {
-        next += "Until the next write or `keyhost rekey`, a new member's key cannot recover a state without the key file.\n";
+        next += advice!(
+            "Until the next write or `{}`, a new member's key cannot recover a state without the key file.\n",
+            command!("rekey")
+        );
     }
     if outcome.retires_states {
-        next += "A state that still uses a retired generation is refused, because a former member could have
+        next += advice!("A state that still uses a retired generation is refused, because a former member could have
 forged it. Review such a state, then move it, naming only its module:
-  keyhost rekey --allow-retired DIRECTORY
-";
+  {}
+", command!("rekey --allow-retired DIRECTORY"));
     }
 
     // Variables or the workspace may choose among several key files.
@@ -249,9 +256,9 @@ forged it. Review such a state, then move it, naming only its module:
 
 /// Prints the command that checks whether the removed members still have access.
 fn suggest_check(global: &Global, names: &[String]) -> anyhow::Result<()> {
-    let mut check = "keyhost status --check".to_owned();
+    let mut check = command!("status --check");
     for name in names {
-        check += &format!(" --without {}", shell_word(name));
+        check = check.with_arguments(&format!("--without {}", shell_word(name)));
     }
 
     // Unless `--config` names the configuration, cover its repository's modules that use keyhost.
@@ -304,7 +311,7 @@ fn list(global: &Global, key: &TeamKey<'_>, format: Format) -> anyhow::Result<()
     }
 }
 
-fn list_text(summary: &Summary, advice: &Advice) -> String {
+fn list_text(summary: &Summary, advice: &CommandContext) -> String {
     let width = summary
         .members
         .iter()
@@ -341,14 +348,17 @@ fn list_text(summary: &Summary, advice: &Advice) -> String {
     }
 
     if used.len() > 1 {
-        text += &advice.complete(
-            "\nEarlier generations are still accepted. Run `keyhost rekey`, then `keyhost team retire`.\n"
-        );
+        text += &advice.complete(&advice!(
+            "\nEarlier generations are still accepted. Run `{}`, then `{}`.\n",
+            command!("rekey"),
+            command!("team retire")
+        ));
     }
     if !summary.verified {
-        text += &advice.complete(
-            "\nThe file was not unlocked. To authenticate it, run `keyhost team verify`.\n",
-        );
+        text += &advice.complete(&advice!(
+            "\nThe file was not unlocked. To authenticate it, run `{}`.\n",
+            command!("team verify")
+        ));
     }
     text
 }

@@ -18,7 +18,7 @@ use keyhost_config::paths::canonical;
 use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
 use keyhost_config::workspace;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, advice, command, message};
 
 use super::unwrap_config_error;
 use crate::cli::team::{Team, search_for};
@@ -108,11 +108,14 @@ fn explain_missing_config(directory: &Path) -> Message {
     // The search never picks a `keyhost.json`, so the user has to name it.
     let json = config.with_extension("json");
     let help = if json.exists() {
-        format!("pass --config {} or set KEYHOST_CONFIG", json.display())
+        advice!("pass --config {} or set KEYHOST_CONFIG", json.display())
     } else if let Some(lost) = lost_config(&config) {
         return lost;
     } else {
-        "run keyhost in its directory or, to encrypt new states, run `keyhost team init` with the members' public keys".to_owned()
+        advice!(
+            "run keyhost in its directory or, to encrypt new states, run `{}` with the members' public keys",
+            command!("team init")
+        )
     };
     message!("cannot find {}", defaults::CONFIG).help(help)
 }
@@ -129,7 +132,8 @@ pub(crate) fn lost_config(config: &Path) -> Option<Message> {
         "{} exists, but {} is missing",
         files::shown(&lost.with_extension("team")),
         files::shown(&lost),
-        help = "restore it from Git, or run `keyhost team init` in its directory with the members' public keys, which keeps the key file"
+        help = "restore it from Git, or run `{}` in its directory with the members' public keys, which keeps the key file",
+        command!("team init")
     ))
 }
 

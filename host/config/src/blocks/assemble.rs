@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::shown_text;
 
 use super::plugins::component_blocks;
@@ -93,7 +93,7 @@ pub(crate) fn environment(
             "TF_ENCRYPTION overrides {settings} in {file}",
             help = "unset TF_ENCRYPTION to use the configured key"
         );
-        sources.warnings.push(warning.to_string());
+        sources.warnings.push(warning.explain());
     }
 
     override_with(base, over);
@@ -185,8 +185,8 @@ fn drop_aliases(sources: &mut Sources, base: &Body, over: &mut Body) {
                 help = "set it in the block at {}",
                 sources.of(&original.span).place(&original.span)
             );
-            let warning = sources.error(&alias.span, message).to_string();
-            sources.warnings.push(warning);
+            let warning = sources.error(&alias.span, message);
+            sources.warnings.push(warning.explain());
         }
     }
 }

@@ -14,7 +14,7 @@ use keyhost_policy::host_name::HostName;
 use keyhost_policy::kms::Service;
 use keyhost_policy::limits::{Limit, Limits};
 use keyhost_secrets::env_path;
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Explain, Message, advice, command, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
 
@@ -176,7 +176,8 @@ impl Reader<'_> {
         text.parse().map(Some).map_err(|error| {
             self.error(
                 attribute,
-                Message::new(error).help("remove `sha256`, then run `keyhost pin`"),
+                Message::new(error)
+                    .help(advice!("remove `sha256`, then run `{}`", command!("pin"))),
             )
         })
     }
@@ -422,7 +423,8 @@ fn kms_grants(value: &Value) -> Result<Vec<Service>, Message> {
         .map_err(|error| {
             message!(
                 "invalid `kms` grant: {error}",
-                help = "remove it, then run `keyhost pin`"
+                help = "remove it, then run `{}`",
+                command!("pin")
             )
         })
 }

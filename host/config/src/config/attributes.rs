@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use keyhost_policy::descriptor::Descriptor;
 use keyhost_policy::kind::PluginKind;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, command, message};
 use serde_json::{Map, Value};
 
 use super::Config;
@@ -283,7 +283,8 @@ fn unknown_type(address: &Address) -> Message {
     if address.plugin() == PluginKind::CredentialsHelper && kind == "vault" {
         return message!(
             "the credentials helper \"vault\" was replaced by \"storage\"",
-            help = "write `credentials_helper \"storage\" {{}}`, add a `method` to the storage block, and run `keyhost credentials migrate`"
+            help = "write `credentials_helper \"storage\" {{}}`, add a `method` to the storage block, and run `{}`",
+            command!("credentials migrate")
         );
     }
 

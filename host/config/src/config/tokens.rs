@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use hcl_edit::expr::{self, ObjectKey};
 use keyhost_policy::descriptor::AttributeType;
 use keyhost_policy::host_name::{HostName, InvalidHost};
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Explain, Message, command, message};
 use keyhost_secrets::secret::Secret;
 use serde_json::Value;
 
@@ -74,7 +74,8 @@ impl Config {
         if self.evaluator().runs_command(written) {
             return Some(message!(
                 "its tokens were not checked, because that would run a command",
-                help = "check them with `keyhost credentials list`"
+                help = "check them with `{}`",
+                command!("credentials list")
             ));
         }
 

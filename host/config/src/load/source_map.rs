@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use keyhost_secrets::message::Explain;
+use keyhost_secrets::message::{Explain, Message};
 
 use super::context::Context;
 use super::watch::WatchList;
@@ -16,7 +16,7 @@ pub(crate) struct Sources {
     pub(crate) context: Context,
     /// Files that expressions and variables have read.
     pub(crate) data_files: Arc<WatchList>,
-    pub(crate) warnings: Vec<String>,
+    pub(crate) warnings: Vec<Message>,
 }
 
 impl Sources {

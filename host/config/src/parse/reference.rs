@@ -6,12 +6,13 @@ use hcl_edit::expr::{Expression, TraversalOperator};
 use hcl_edit::template::Element;
 use keyhost_policy::descriptor::is_name;
 use keyhost_policy::kind::PluginKind;
+use serde::{Deserialize, Serialize};
 
 use super::document;
 
 /// The address of a key provider, credentials helper or ephemeral resource block, such as
 /// `key_provider.TYPE.NAME`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Address {
     plugin: PluginKind,
     kind: String,

@@ -2,7 +2,7 @@
 //! module stays readable as long as keyhost does not need the expression.
 
 use hcl_edit::Ident;
-use hcl_edit::expr::{Expression, FuncCall};
+use hcl_edit::expr::FuncCall;
 use keyhost_secrets::message::Message;
 
 use super::document;
@@ -13,9 +13,11 @@ const NAME: &str = "unreadable expression";
 
 /// A placeholder that fails with `message` at `span`.
 pub(super) fn placeholder(span: Span, message: &Message) -> document::Expression {
-    let mut arguments = vec![message.clone().without_help().to_string()];
-    arguments.extend_from_slice(message.advice());
-    let call = FuncCall::new(Ident::new_unchecked(NAME), arguments.into_iter().collect());
+    let serialized = serde_json::to_string(message).unwrap_or_default();
+    let call = FuncCall::new(
+        Ident::new_unchecked(NAME),
+        [serialized].into_iter().collect(),
+    );
     document::Expression {
         expression: call.into(),
         span,
@@ -29,7 +31,5 @@ pub(crate) fn message(call: &FuncCall) -> Option<Message> {
         return None;
     }
 
-    let mut arguments = call.args.iter().filter_map(Expression::as_str);
-    let text = arguments.next()?;
-    Some(arguments.fold(Message::new(text), Message::help))
+    serde_json::from_str(call.args.get(0)?.as_str()?).ok()
 }

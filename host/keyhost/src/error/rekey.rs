@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Explain, Message, advice, command, message};
 use keyhost_secrets::shown_text;
 
 use crate::error::Error;
@@ -66,9 +66,9 @@ impl Explain for RekeyError {
                 is_encrypted,
             } => message!("this tofu would drop fields of the state: {fields}").help(
                 if *is_encrypted {
-                    "use a later tofu"
+                    advice!("use a later tofu")
                 } else {
-                    "use a later tofu; to move a state from Terraform without those fields, run `keyhost exec --migrate-from unencrypted -- tofu apply`"
+                    advice!("use a later tofu; to move a state from Terraform without those fields, run `{}`", command!("exec --migrate-from unencrypted -- tofu apply"))
                 },
             ),
             Self::RequiredVersion(constraint) => message!(

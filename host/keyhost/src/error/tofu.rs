@@ -1,6 +1,6 @@
 //! Failures of the programs that keyhost runs.
 
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Advice, Explain, Message, command, message};
 
 /// A `tofu` or Terragrunt command failed. Diagnostics are safe to print.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -24,8 +24,8 @@ pub enum TofuError {
         summary: &'static str,
         /// The program's error message.
         diagnostic: String,
-        #[doc(hidden)]
-        advice: Vec<String>,
+        /// What the user can do about it.
+        advice: Vec<Advice>,
     },
     /// Another process holds the state's lock.
     #[non_exhaustive]
@@ -38,7 +38,7 @@ pub enum TofuError {
     /// A state is not encrypted, and no migration allows that.
     Unencrypted(&'static str),
     /// No configured key decrypts a state.
-    Undecryptable(String),
+    Undecryptable(Message),
     /// The migration uses a method that the module declares, so `tofu` must run in the module's
     /// directory. That directory is not initialized for this backend location.
     NotInitialized,
@@ -76,7 +76,8 @@ impl Explain for TofuError {
             } => message!(
                 "{summary}",
                 cause = diagnostic,
-                help = "try again later or raise --lock-timeout; `keyhost exec -- tofu force-unlock` removes the lock of a killed run"
+                help = "try again later or raise --lock-timeout; `{}` removes the lock of a killed run",
+                command!("exec -- tofu force-unlock")
             ),
             Self::Unencrypted(summary) => message!(
                 "{summary}",
@@ -84,7 +85,7 @@ impl Explain for TofuError {
                 help =
                     "if it has never been encrypted, run again with `--migrate-from unencrypted`"
             ),
-            Self::Undecryptable(text) => Message::parse(text),
+            Self::Undecryptable(text) => text.clone(),
             Self::NotInitialized => message!(
                 "the backend is not initialized",
                 cause = "a method of the module needs the module itself",
@@ -97,7 +98,8 @@ impl Explain for TofuError {
             Self::LeftUnencrypted(modules) => message!(
                 "the command left an unencrypted state in {modules}",
                 cause = "it ran a program that ignores TF_ENCRYPTION, such as Terraform, or did not pass that variable on",
-                help = "make it run OpenTofu 1.10 or later, encrypt the state with `keyhost rekey --migrate-from unencrypted`, and replace the secrets in it"
+                help = "make it run OpenTofu 1.10 or later, encrypt the state with `{}`, and replace the secrets in it",
+                command!("rekey --migrate-from unencrypted")
             ),
             Self::OldTerragrunt(program) => message!(
                 "{program} cannot describe its units",
@@ -118,9 +120,9 @@ impl TofuError {
     }
 
     /// `failure` is the agent's event, and `diagnostic` is `tofu`'s own error.
-    pub(crate) fn undecryptable(failure: &str, diagnostic: &Message) -> Self {
+    pub(crate) fn undecryptable(failure: &Message, diagnostic: &Message) -> Self {
         let cause = message!("tofu reported: ", then = diagnostic);
-        Self::Undecryptable(Message::parse(failure).cause(&cause).to_string())
+        Self::Undecryptable(failure.clone().cause(&cause))
     }
 
     pub(crate) fn temporary(error: impl ToString) -> Self {

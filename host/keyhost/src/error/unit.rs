@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Explain, Message, command, message};
 use keyhost_secrets::shown_text::sanitize;
 
 use crate::error::Blame;
@@ -281,8 +281,11 @@ impl Explain for UnitError {
             Self::StaleBackend { location } => message!(
                 "the module is initialized with other backend settings than it has now",
                 cause = location,
-                help = "if the states have already been moved, or the module is a new copy, run `keyhost exec -- tofu init -reconfigure`",
-                help = "only to move the states to a location that has none, run `keyhost exec -- tofu init -migrate-state`",
+                help =
+                    "if the states have already been moved, or the module is a new copy, run `{}`",
+                command!("exec -- tofu init -reconfigure"),
+                help = "only to move the states to a location that has none, run `{}`",
+                command!("exec -- tofu init -migrate-state"),
                 help = "if both locations are in use, declare them in the `states` block"
             ),
             Self::MissingModule { place } => message!(
@@ -353,7 +356,8 @@ impl Explain for UnitError {
                 "TF_ENCRYPTION was generated from {}, but this module uses {}",
                 shown(exported),
                 shown(config),
-                help = "export the output of `keyhost init --print env` in this module, or use `keyhost exec`"
+                help = "export the output of `{}` in this module, or use `keyhost exec`",
+                command!("init --print env")
             ),
             Self::AmbiguousProvider {
                 address,
@@ -403,7 +407,8 @@ impl Explain for UnitError {
             Self::SavedPlan(cause) => message!(
                 "cannot confirm that the plan belongs to the location that the module is initialized with",
                 cause = cause,
-                help = "run `tofu init` with the plan's backend configuration; if it is the same, run `keyhost rekey` and plan again"
+                help = "run `tofu init` with the plan's backend configuration; if it is the same, run `{}` and plan again",
+                command!("rekey")
             ),
             Self::WorkspaceMigration => message!(
                 "the key depends on the workspace, but `tofu init` copies all workspaces with one key",
@@ -432,7 +437,8 @@ impl Explain for UnitError {
                 "the `encryption` block in {} could not decrypt the state after this command",
                 module_name(module),
                 cause = cause,
-                help = "delete that block or regenerate it with `keyhost init --print hcl`, or pass `--migrate-from {}` to stop using it",
+                help = "delete that block or regenerate it with `{}`, or pass `--migrate-from {}` to stop using it",
+                command!("init --print hcl"),
                 sanitize(method)
             ),
             Self::Unencrypted {
@@ -479,7 +485,8 @@ impl Explain for UnitError {
             Self::ReaderChange(changes) => message!(
                 "refusing to change who can read the state",
                 causes = changes,
-                help = "update your checkout; if it is current, run `keyhost rekey` first"
+                help = "update your checkout; if it is current, run `{}` first",
+                command!("rekey")
             ),
         }
     }

@@ -15,7 +15,7 @@ use keyhost_config::target::TargetName;
 use keyhost_policy::kind::PluginKind;
 use keyhost_sandbox::plugins::credentials_helper::{Answer, Change};
 use keyhost_sandbox::plugins::error::CallError;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Explain, Message, command, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_storage::Storage;
 use zeroize::Zeroizing;
@@ -118,7 +118,7 @@ impl<'a> Credentials<'a> {
 
         let unusable = |problem: Message| Error::Token {
             host: host.clone(),
-            problem: problem.to_string(),
+            problem: problem.explain(),
         };
         let object = match response.answer {
             Answer::Unknown => return Ok(None),
@@ -127,7 +127,8 @@ impl<'a> Credentials<'a> {
                     let problem = message!(
                         "read",
                         cause = "an earlier version of keyhost stored it",
-                        help = "run `keyhost credentials migrate`"
+                        help = "run `{}`",
+                        command!("credentials migrate")
                     );
                     return Err(unusable(problem));
                 }
@@ -257,8 +258,7 @@ impl<'a> Credentials<'a> {
                 problem: message!(
                     "migrated",
                     cause = "this helper does not return stored tokens"
-                )
-                .to_string(),
+                ),
             });
         }
 

@@ -238,10 +238,7 @@ pub enum EnvelopeError {
 impl Explain for EnvelopeError {
     fn explain(&self) -> Message {
         match self {
-            Self::Malformed(cause) => message!(
-                "the file is not a valid state",
-                cause = Message::parse(cause)
-            ),
+            Self::Malformed(cause) => message!("the file is not a valid state", cause = cause),
             Self::Empty => message!("the file is empty"),
             Self::ByteOrderMark => message!(
                 "the file starts with a byte order mark",

@@ -50,7 +50,7 @@ use keyhost_config::source::ConfigError;
 use keyhost_config::target::TargetName;
 use keyhost_policy::log::LogSink;
 use keyhost_sandbox::component::cache::Cache;
-use keyhost_secrets::message::{Explain, message};
+use keyhost_secrets::message::{Explain, Message, command, message};
 use keyhost_secrets::secret::KeyPair;
 use keyhost_secrets::threads::side_by_side;
 
@@ -210,7 +210,7 @@ impl<'a> KeyProviders<'a> {
     }
 
     /// Why this user cannot recover a key that was generated for `address`, if that is the case.
-    pub fn encrypt_only(&self, address: &Address) -> Option<String> {
+    pub fn encrypt_only(&self, address: &Address) -> Option<Message> {
         self.keys.encrypt_only(address)
     }
 
@@ -257,7 +257,7 @@ impl<'a> KeyProviders<'a> {
         if let Some(identity) = &self.recovery_identity {
             return identity
                 .unwrap_key(stored, &self.user.prompter())
-                .map_err(|reason| Error::Recovery(reason.to_string()));
+                .map_err(|reason| Error::Recovery(reason.explain()));
         }
 
         if let Some(remote) = &self.remote
@@ -327,7 +327,7 @@ impl<'a> KeyProviders<'a> {
         // the one that is reported.
         let key = self
             .shared_provider_key(address, stored)
-            .map_err(|_| Error::Recovery(reason.to_string()))?;
+            .map_err(|_| Error::Recovery(reason.explain()))?;
 
         // The user may believe that the identity works, so warn. Data that this process has just
         // encrypted with its own new key says nothing about that.
@@ -342,7 +342,8 @@ impl<'a> KeyProviders<'a> {
         let warning = message!(
             "the recovery identity does not decrypt the data, so keyhost used the configured key",
             cause = reason,
-            help = "test a recovery key with `keyhost status --recovery-identity FILE`"
+            help = "test a recovery key with `{}`",
+            command!("status --recovery-identity FILE")
         );
         self.user.callbacks.warn_message(&warning);
     }

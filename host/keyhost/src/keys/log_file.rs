@@ -35,7 +35,7 @@ pub fn append(text: &str, warn: impl FnOnce(&str)) {
 }
 
 fn write(path: &Path, text: &str) -> io::Result<()> {
-    let text = Message::parse(text).one_line();
+    let text = Message::new(text).one_line();
     let line = format!("{} {} {text}\n", time(), process::id());
 
     let mut file = open(path)?;

@@ -9,7 +9,7 @@ use keyhost_config::reference::Address;
 use keyhost_config::target::NamedMethod;
 use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
 use keyhost_secrets::crypto::{CryptoError, aead};
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 
 use super::key_provider::KeyProviders;
@@ -29,7 +29,7 @@ pub(crate) fn open(
 ) -> Result<Secret> {
     let key = |source| stored_key(config, source, find);
     match method {
-        Method::Unencrypted => Err(Error::Method("the data is encrypted".to_owned())),
+        Method::Unencrypted => Err(Error::Method("the data is encrypted".into())),
         Method::Unknown(kind) => Err(unknown(kind)),
         Method::AesGcm { keys, aad } => open_aes_gcm(data, aad, || key(keys)),
         Method::External(external) => {
@@ -49,7 +49,7 @@ pub(crate) fn seal(
 ) -> Result<Vec<u8>> {
     let sealed = match method {
         Method::Unencrypted => {
-            return Err(Error::Method("this method does not encrypt".to_owned()));
+            return Err(Error::Method("this method does not encrypt".into()));
         }
         Method::Unknown(kind) => return Err(unknown(kind)),
         Method::AesGcm { aad, .. } => seal_aes_gcm(plaintext, new_key, aad),
@@ -65,7 +65,7 @@ pub(crate) fn seal(
 }
 
 fn unknown(kind: &str) -> Error {
-    Error::Method(format!("unknown method type \"{kind}\""))
+    Error::Method(message!("unknown method type \"{kind}\""))
 }
 
 /// A new key for encrypting a single file.
@@ -126,19 +126,16 @@ fn stored_key(
 ) -> Result<(Secret, String)> {
     match source {
         KeySource::Literal(pair) => {
-            let key = pair.decryption_key.clone().ok_or_else(|| {
-                Error::Method("the literal keys have no decryption_key".to_owned())
-            })?;
+            let key = pair
+                .decryption_key
+                .clone()
+                .ok_or_else(|| Error::Method("the literal keys have no decryption_key".into()))?;
             Ok((key, "the literal key".to_owned()))
         }
         KeySource::Provider(address) => {
             let other_releases = other_releases(config, address);
-            let found = find(address).map_err(|mut error| {
-                if let Some(reason) = metadata_refusal(&mut error) {
-                    *reason = message!("{reason}", causes = &other_releases).to_string();
-                }
-                error
-            })?;
+            let found =
+                find(address).map_err(|error| with_metadata_causes(error, &other_releases))?;
 
             let mut name = format!("the key of {address}");
             if !found.metadata_keys.is_empty() {
@@ -167,9 +164,9 @@ fn other_releases(config: &Config, address: &Address) -> Vec<String> {
         .collect()
 }
 
-/// The reason in an error with which a provider refuses stored metadata.
-fn metadata_refusal(error: &mut Error) -> Option<&mut String> {
-    match error {
+/// Adds `causes` to an error with which a provider refuses stored metadata.
+fn with_metadata_causes(mut error: Error, causes: &[String]) -> Error {
+    match &mut error {
         Error::Call {
             cause:
                 CallError::Guest {
@@ -177,13 +174,14 @@ fn metadata_refusal(error: &mut Error) -> Option<&mut String> {
                     message,
                 },
             ..
-        }
-        | Error::Native {
+        } => *message = Message::new(&message).causes(causes).to_string(),
+        Error::Native {
             cause: keyhost_native::Error::Metadata(message),
             ..
-        } => Some(message),
-        _ => None,
+        } => *message = message.clone().causes(causes),
+        _ => {}
     }
+    error
 }
 
 /// Decrypts `data`. `key` returns the key and a description of it for error messages.
@@ -196,22 +194,19 @@ fn open_aes_gcm(
     let length = data.len();
     let minimum = aead::OVERHEAD;
     if length < minimum {
-        return Err(Error::Method(
-            message!(
-                "the encrypted data is too short: {length} bytes, but the minimum is {minimum}",
-                help = "the file is damaged; restore it from a backup"
-            )
-            .to_string(),
-        ));
+        return Err(Error::Method(message!(
+            "the encrypted data is too short: {length} bytes, but the minimum is {minimum}",
+            help = "the file is damaged; restore it from a backup"
+        )));
     }
 
     let (key, name) = key()?;
     aead::open_in_place(&key, data, aad).map_err(|error| {
         Error::Method(match error {
             CryptoError::AuthenticationFailed => {
-                format!("wrong passphrase, key or aad, or changed data; tried {name}")
+                message!("wrong passphrase, key or aad, or changed data; tried {name}")
             }
-            other => other.to_string(),
+            other => other.explain(),
         })
     })?;
     Ok(Secret::new(std::mem::take(data)))
@@ -223,7 +218,7 @@ fn seal_aes_gcm(
     plaintext: Secret,
     new_key: &NewKey,
     aad: &[u8],
-) -> std::result::Result<Option<Vec<u8>>, String> {
+) -> std::result::Result<Option<Vec<u8>>, Message> {
     let Some(key) = &new_key.key else {
         return Ok(None);
     };
@@ -233,5 +228,5 @@ fn seal_aes_gcm(
 
     aead::seal_in_place(key, plaintext.into_bytes(), aad)
         .map(Some)
-        .map_err(|cause| cause.to_string())
+        .map_err(|cause| cause.explain())
 }

@@ -3,7 +3,7 @@
 use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::{Message, message, shell_word};
+use keyhost_secrets::message::{Message, advice, command, message, shell_word};
 
 use super::key_provider::KeyProviders;
 use super::key_provider::selection::{selects_key, writer};
@@ -29,8 +29,9 @@ pub(crate) fn check(providers: &KeyProviders<'_>) -> Result<()> {
             message!("TF_ENCRYPTION replaces the configured key with its own {setting}");
         if name == TargetName::State {
             let method = shell_word(&config.target(&name)?.methods[0].address);
-            message = message.help(format!(
-                "if a state still has that method, first run `keyhost rekey --migrate-from {method}`"
+            message = message.help(advice!(
+                "if a state still has that method, first run `{}`",
+                command!("rekey --migrate-from {method}")
             ));
         }
         return Err(ConfigError::from(message.help(UNSET)).into());

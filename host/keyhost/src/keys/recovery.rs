@@ -58,7 +58,7 @@ impl RecoveryIdentity {
     pub fn load_with(&self, callbacks: Arc<dyn Callbacks>) -> Result<()> {
         self.identities
             .load(&prompter(callbacks))
-            .map_err(|error| Error::Recovery(error.to_string()))
+            .map_err(|error| Error::Recovery(error.explain()))
     }
 
     pub(crate) fn unwrap_key(

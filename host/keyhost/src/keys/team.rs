@@ -42,7 +42,7 @@ use keyhost_native::Error::{AccessDenied, Metadata};
 use keyhost_policy::descriptor::{Attribute, AttributeType};
 use keyhost_policy::log::NoLog;
 use keyhost_secrets::crypto::kdf::Kdf;
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Explain, Message, command, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use parking_lot::Mutex;
@@ -191,7 +191,7 @@ impl Team {
 
     /// Reports each provider member whose block has other recipients, costs or a new context. Such
     /// an edit has no effect until its entry is renewed. This needs no credentials.
-    pub(crate) fn outdated_members(&self, providers: &KeyProviders<'_>) -> Result<Vec<String>> {
+    pub(crate) fn outdated_members(&self, providers: &KeyProviders<'_>) -> Result<Vec<Message>> {
         let mut problems = Vec::new();
         for key in self.file.contents.providers() {
             let address = &key.address;
@@ -208,7 +208,8 @@ impl Team {
             if let Some(changed) = changed {
                 problems.push(message!(
                     "the {changed} of the member {address} have changed",
-                    help = "run `keyhost team add {address}`"
+                    help = "run `{}`",
+                    command!("team add {address}")
                 ));
             }
 
@@ -217,7 +218,7 @@ impl Team {
                 problems.push(key.other_settings(costs));
             }
         }
-        Ok(problems.iter().map(Message::to_string).collect())
+        Ok(problems)
     }
 }
 
@@ -421,12 +422,10 @@ impl TeamBlock {
         let is_member = max_effort > Effort::Silent && private_keys(self).belong_to_member(&files);
         Err(TeamError::Locked {
             file: file.to_owned(),
-            // `reasons` is the public form of `causes`, as plain text.
-            reasons: causes.iter().map(Message::to_string).collect(),
             members: list_members(members.iter().copied()),
             is_member,
             has_unusable_key,
-            causes,
+            reasons: causes,
             is_foreign: self.is_foreign,
             key: self.key_option().cloned().map(Box::new),
         })
@@ -519,7 +518,8 @@ pub(super) fn check_fallback_member(providers: &KeyProviders<'_>, address: &Addr
         "the passphrase or key of {address} differs from the one in {}",
         team.block.name(),
         cause = "whoever has the passphrase or key that was added to the team could decrypt the state after it moves to the team key",
-        help = "correct the passphrase or key; if it differs by environment, give each environment its own key file, or run `keyhost team remove {address}`"
+        help = "correct the passphrase or key; if it differs by environment, give each environment its own key file, or run `{}`",
+        command!("team remove {address}")
     );
     Err(refused(for_key(message, team.block.key_option())))
 }

@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use AttributeType::{ListOfString, MapOfString, Number, Object, Passphrase, String as Text};
 use keyhost_native::{Settings, cloud};
 use keyhost_policy::descriptor::{Attribute, AttributeType};
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use serde_json::{Map, Value};
 
@@ -127,7 +128,7 @@ pub(super) fn integer(
 
     match value.as_u64().and_then(|value| u16::try_from(value).ok()) {
         Some(value) if range.contains(&value) => Ok(Some(value)),
-        _ => Err(Error::Configuration(format!(
+        _ => Err(Error::Configuration(message!(
             "{name} must be an integer from {} to {}",
             range.start(),
             range.end()
@@ -155,5 +156,5 @@ pub(super) fn is_set(settings: &Settings, name: &str) -> bool {
 pub(super) fn file(settings: &Settings, name: &str, path: &str) -> Result<Secret, Error> {
     settings
         .read_credential(path)
-        .map_err(|error| Error::Configuration(format!("{name}: {error}")))
+        .map_err(|error| Error::Configuration(message!("{name}: {error}")))
 }

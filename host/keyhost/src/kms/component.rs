@@ -245,7 +245,7 @@ impl KmsComponent {
         match (error, self.withheld.first()) {
             (Error::Component(CallError::Guest { message: text, .. }), Some(attribute)) => {
                 let cause = format!("keyhost withholds `{}` from the component", attribute.name);
-                Error::Configuration(message!("{text}", cause = cause).to_string())
+                Error::Configuration(message!("{text}", cause = cause))
             }
             (error, _) => error,
         }

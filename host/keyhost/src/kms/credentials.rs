@@ -76,7 +76,7 @@ impl Credentials {
             Scheme::Exoscale => Signer::exoscale(settings).map(Self::Signer),
             Scheme::Oracle => Signer::oracle(settings).map(Self::Signer),
         };
-        credentials.map_err(|error| keyhost_native::Error::Configuration(error.to_string()))
+        credentials.map_err(|error| keyhost_native::Error::Configuration(error.explain()))
     }
 
     fn for_token(settings: &Settings) -> Result<Self, Error> {
@@ -86,7 +86,7 @@ impl Credentials {
             .collect();
         let source = match set[..] {
             [first, second, ..] => {
-                return Err(Error::Configuration(format!(
+                return Err(Error::Configuration(message!(
                     "set either `{first}` or `{second}`, not both"
                 )));
             }
@@ -164,7 +164,7 @@ impl Source {
             Self::Login(login) => login.send(client),
             Self::Command(words, directory) => {
                 let value = run_token_command(words, directory)
-                    .map_err(|cause| message!("token_command: ", then = Message::parse(&cause)))?;
+                    .map_err(|cause| message!("token_command: ", then = cause))?;
                 Ok(Token {
                     value,
                     renew_at: None,
@@ -200,7 +200,7 @@ impl Basic {
         username: Option<&str>,
         password: Option<Secret>,
     ) -> Result<Option<Self>, Error> {
-        let invalid = |message: &str| Err(Error::Configuration(message.to_owned()));
+        let invalid = |message: &str| Err(Error::Configuration(message.to_owned().into()));
         match (username, password) {
             (None, None) => Ok(None),
             (Some(username), _) if username.contains(':') => {

@@ -79,12 +79,12 @@ pub enum Error {
     /// The component or the service violated one of the host's rules.
     Violation(Rule, String),
     /// The block is invalid.
-    Configuration(String),
+    Configuration(Message),
     /// The stored metadata is invalid.
-    Metadata(String),
+    Metadata(Message),
     /// The request could not be prepared, authenticated or sent, or its response did not
     /// arrive.
-    Transport(String),
+    Transport(Message),
     /// The service returned an error status, and possibly a reason.
     Status(u16, Option<String>),
     /// The service's response is unusable.
@@ -96,9 +96,9 @@ impl Explain for Error {
         match self {
             Self::Component(error) => error.explain(),
             Self::Violation(rule, text) => message!("{text} (rule {})", rule.check_id()),
-            Self::Configuration(text) => Message::parse(text),
-            Self::Metadata(text) => Message::parse(text),
-            Self::Transport(text) => Message::parse(text),
+            Self::Configuration(text) => text.clone(),
+            Self::Metadata(text) => text.clone(),
+            Self::Transport(text) => text.clone(),
             Self::Status(status, None) => message!("the service returned HTTP {status}"),
             Self::Status(status, Some(reason)) => {
                 message!("the service returned HTTP {status}: {reason}")

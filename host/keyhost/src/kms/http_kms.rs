@@ -47,7 +47,7 @@ pub(super) fn check_key_name(
         "the key's name in `{name}` is empty, which may select the service's default key",
         help = "set the variable; if the value is correct, write it with only literal strings in the file"
     );
-    Err(Error::Configuration(message.to_string()))
+    Err(Error::Configuration(message))
 }
 
 /// Adds advice to a description's violation of a rule.
@@ -72,7 +72,7 @@ pub(super) fn for_operator(error: Error) -> Error {
     // The only property whose attribute has another name.
     let error = Error::Violation(*rule, text.replace("`unwrap_fields`", "`stored_fields`"));
     let message = error.explain().help(format!("correct {attributes}"));
-    Error::Configuration(message.to_string())
+    Error::Configuration(message)
 }
 
 /// Advice for a failed request, if the description may be the cause.

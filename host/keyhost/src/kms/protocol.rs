@@ -21,6 +21,7 @@ use keyhost_sandbox::plugins::component::{Component, Given, Usage};
 use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
 use keyhost_secrets::crypto::encoding::{self, Encoding};
 use keyhost_secrets::crypto::random;
+use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::secret::Secret;
 
 use super::credentials::scheme::Scheme;
@@ -113,14 +114,14 @@ impl Protocol {
     /// check that the metadata recovers it.
     pub fn wrap(&self, transport: &dyn Transport) -> Result<WrappedKey, Error> {
         if self.key_length < MINIMUM_LENGTH {
-            return Err(Error::Configuration(format!(
+            return Err(Error::Configuration(message!(
                 "key_length must be at least {MINIMUM_LENGTH} to encrypt new data"
             )));
         }
 
         let key = random::bytes(self.key_length)
             .map(Secret::new)
-            .map_err(|error| Error::Transport(error.to_string()))?;
+            .map_err(|error| Error::Transport(error.explain()))?;
         let body = body::wrap(&self.service, &encoding::encode(&key, self.encoding));
         // The component reads the response, so `for_component` refuses one that repeats a secret.
         let response = transport
@@ -165,13 +166,13 @@ impl Protocol {
     pub fn stored_parts(&self, stored: &str) -> Result<(StoredParts, Usage), Error> {
         let stored =
             metadata::for_component(self.component.name(), stored, self.component.limits())
-                .map_err(|error| Error::Metadata(error.to_string()))?;
+                .map_err(|error| Error::Metadata(error.explain()))?;
 
         match interface::of(&self.component).stored_parts(&self.component, &self.given, &stored) {
             Err(Error::Component(CallError::Guest {
                 kind: ErrorKind::InvalidMetadata,
                 message,
-            })) => Err(Error::Metadata(message)),
+            })) => Err(Error::Metadata(message.into())),
             result => result,
         }
     }

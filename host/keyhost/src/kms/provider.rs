@@ -17,10 +17,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_native::{
-    Error as ProviderError, KeyProvider, NewKey, RESTART_AFTER_LOGIN, Result, Settings, TRY_LATER,
+    Error as ProviderError, KeyProvider, NewKey, Result, Settings, TRY_LATER, needing_login,
 };
 use keyhost_sandbox::plugins::error::CallError;
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Explain, advice, command, message};
 use keyhost_secrets::secret::Secret;
 
 use super::component::KmsComponent;
@@ -162,15 +162,15 @@ pub(crate) fn block_error(address: &Address, error: Error) -> crate::Error {
 
 fn setup_error(error: Error) -> ProviderError {
     match error {
-        Error::Component(CallError::Guest { message, .. }) => ProviderError::Configuration(message),
-        Error::Component(error) => {
-            ProviderError::Failed(error.explain().or_help(Some(TRAP_HELP)).to_string())
+        Error::Component(CallError::Guest { message, .. }) => {
+            ProviderError::Configuration(message.into())
         }
+        Error::Component(error) => ProviderError::Failed(error.explain().or_help(Some(TRAP_HELP))),
         Error::Violation(rule, _) => {
             let message = error.explain().help(violation_help(rule));
-            ProviderError::Configuration(message.to_string())
+            ProviderError::Configuration(message)
         }
-        error => ProviderError::Configuration(error.to_string()),
+        error => ProviderError::Configuration(error.explain()),
     }
 }
 
@@ -205,10 +205,10 @@ fn require_grant(
         "sending the data key to {} is not approved",
         protocol.destination(),
         cause = cause,
-        help = "run `keyhost pin {}`, and review the grant that it writes",
-        protocol.component.name()
+        help = "run `{}`, and review the grant that it writes",
+        command!("pin {}", protocol.component.name())
     );
-    Err(ProviderError::Configuration(message.to_string()))
+    Err(ProviderError::Configuration(message))
 }
 
 /// Returns the settings without the component's attributes. Refuses a credential for a scheme that
@@ -230,7 +230,7 @@ fn host_settings(
             !used.contains(attribute) && attributes::is_set(&settings, &attribute.name)
         });
     if let Some(attribute) = unused {
-        return Err(ProviderError::Configuration(format!(
+        return Err(ProviderError::Configuration(message!(
             "`{}` does not apply to this block, which uses `{}` authentication",
             attribute.name,
             scheme.name()
@@ -259,9 +259,7 @@ impl KmsProvider {
         let help = match error {
             Error::Configuration(message) => return ProviderError::Configuration(message),
             Error::Metadata(text) => {
-                return ProviderError::Metadata(
-                    Message::new(text).or_help(http_kms_help).to_string(),
-                );
+                return ProviderError::Metadata(text.or_help(http_kms_help));
             }
             Error::Status(300..=399, _) => {
                 "keyhost does not follow redirects; configure the final address"
@@ -282,10 +280,6 @@ impl KmsProvider {
                 "check the address, the credentials, and the proxy and TLS settings; if the service is down, a recovery key reads states with `--recovery-identity FILE`; see docs/guide/recovery.md#the-key-service-is-down"
             }
             Error::Response(_) => "check that the address is the API endpoint of this KMS",
-            // The metadata asks for an unapproved key or algorithm, or the response names one.
-            Error::Violation(Rule::FixedFields | Rule::KeyId, _) => {
-                "if other settings encrypted this data, add a block with them as a fallback and run `keyhost pin`; otherwise the file was modified"
-            }
             // The wrap response contains the data key or a credential.
             Error::Violation(Rule::Echo, _) => {
                 "check for a wrap field or a proxy that makes the service repeat its request"
@@ -297,14 +291,22 @@ impl KmsProvider {
             }
         };
 
-        let help = http_kms_help.unwrap_or(help);
+        let help = match (http_kms_help, &error) {
+            (Some(help), _) => help.into(),
+            // The metadata asks for an unapproved key or algorithm, or the response names one.
+            (None, Error::Violation(Rule::FixedFields | Rule::KeyId, _)) => advice!(
+                "if other settings encrypted this data, add a block with them as a fallback and run `{}`; otherwise the file was modified",
+                command!("pin")
+            ),
+            (None, _) => help.into(),
+        };
         let identity = self.transport.identity();
         let mut message = message!("cannot {operation} the data key with {url}", cause = error)
             .causes(earlier_failures)
             .cause(&format!("identity: {identity}"))
             .or_help(Some(help));
         if matches!(error, Error::Status(401 | 403, _)) {
-            message = message.help(RESTART_AFTER_LOGIN);
+            message = needing_login(message);
             let has_credentials = !matches!(self.transport.credentials, Credentials::None);
             self.has_refused
                 .fetch_or(has_credentials, Ordering::Relaxed);
@@ -313,7 +315,7 @@ impl KmsProvider {
         // Never return `AccessDenied`, which would let the user encrypt without a successful
         // unwrap. The component wrote the metadata, so only an unwrap proves that the key can be
         // recovered from it.
-        ProviderError::Failed(message.to_string())
+        ProviderError::Failed(message)
     }
 }
 

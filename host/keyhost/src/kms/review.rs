@@ -19,7 +19,7 @@ use keyhost_config::reference::Address;
 use keyhost_policy::descriptor::Descriptor;
 use keyhost_policy::kms::Service;
 use keyhost_sandbox::plugins::component::Component;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{command, message};
 use serde_json::Value;
 
 use super::block::{self, BlockAttributes};
@@ -241,8 +241,8 @@ pub(super) fn unconfirmed(protocol: &Protocol, cause: Option<String>) -> Error {
         cause = Rule::KeyField.violated(format!(
             "keyhost does not know the field `{name}`, which the service might log"
         )),
-        help = "if the service's API reference says that `{name}` holds the plaintext, run `keyhost pin {} --allow-key-field {name}`",
-        protocol.component.name()
+        help = "if the service's API reference says that `{name}` holds the plaintext, run `{}`",
+        command!("pin {} --allow-key-field {name}", protocol.component.name())
     );
-    Error::Configuration(message.causes(cause.as_slice()).to_string())
+    Error::Configuration(message.causes(cause.as_slice()))
 }

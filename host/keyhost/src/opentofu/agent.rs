@@ -246,7 +246,7 @@ impl Agent {
     #[doc(hidden)]
     pub fn warn_about_config(&self, config: &Config) {
         for warning in config.warnings() {
-            self.warn(&Message::parse(warning));
+            self.warn(warning);
         }
     }
 

@@ -31,7 +31,7 @@ use keyhost_config::Config;
 use keyhost_config::target::TargetName;
 use keyhost_policy::log::NoLog;
 use keyhost_sandbox::component::cache::Cache;
-use keyhost_secrets::message::Message;
+use keyhost_secrets::message::Explain;
 use zeroize::Zeroizing;
 
 use super::agent::Agent;
@@ -284,9 +284,9 @@ fn survey_for_wrapper(survey: &mut Survey, agent: &Agent, unit: &Unit, invocatio
 ///
 /// # Errors
 /// If the HCL cannot be formatted.
-pub fn refusal(reason: &str) -> Result<String> {
+pub fn refusal(reason: &(impl Explain + ?Sized)) -> Result<String> {
     let block = Block::builder("keyhost_error")
-        .add_label(Message::parse(reason).one_line())
+        .add_label(reason.explain().one_line())
         .build();
     blocks::format(Body::from([block]))
 }

@@ -154,7 +154,7 @@ fn serve(agent: &Agent, stream: &UnixStream) {
             protocol::write(stream, &Response::Plaintext, &payload)
         }
         Ok((response, _)) => protocol::write(stream, &response, &[]),
-        Err(error) => protocol::write(stream, &Response::failed(&error), &[]),
+        Err(error) => protocol::write_error(stream, &error),
     };
 }
 

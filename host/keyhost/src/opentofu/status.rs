@@ -25,9 +25,9 @@ use std::path::PathBuf;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_policy::kind::PluginKind;
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Advice, Explain, Message, message};
 use keyhost_secrets::shown_text::sanitize;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 use super::agent::Session;
 use super::encryption::Access;
@@ -72,7 +72,8 @@ pub struct Status {
     #[serde(flatten)]
     pub readers: Readers,
     /// How the state differs from the configuration. Empty if it matches.
-    pub problems: Vec<String>,
+    #[serde(serialize_with = "as_texts")]
+    pub problems: Vec<Message>,
     /// The backend's type and the state's location in it.
     pub location: String,
     /// The version of each key provider's KMS key, if the metadata names one.
@@ -112,11 +113,11 @@ pub struct Status {
     /// environment's key.
     #[doc(hidden)]
     #[serde(skip)]
-    pub instead_of_rekey: Option<String>,
+    pub instead_of_rekey: Option<Advice>,
     /// In a successful recovery drill, the problem of a state without the current generation.
     #[doc(hidden)]
     #[serde(skip)]
-    pub outdated_generation: Option<String>,
+    pub outdated_generation: Option<Message>,
     /// Why `tofu` or Terraform could write this state unencrypted without keyhost.
     #[doc(hidden)]
     #[serde(skip)]
@@ -125,6 +126,13 @@ pub struct Status {
     #[doc(hidden)]
     #[serde(skip)]
     pub list_problem: Option<Message>,
+}
+
+fn as_texts<S: Serializer>(
+    messages: &[Message],
+    serializer: S,
+) -> std::result::Result<S::Ok, S::Error> {
+    serializer.collect_seq(messages.iter().map(Message::to_string))
 }
 
 /// The team key of a state. Its age and SSH members are among the state's recipients.
@@ -152,9 +160,9 @@ pub struct TeamStatus {
 }
 
 impl TeamStatus {
-    fn outdated_entries(&self) -> impl Iterator<Item = String> {
+    fn outdated_entries(&self) -> impl Iterator<Item = Message> {
         let entries = self.member_versions.iter();
-        entries.filter_map(MemberVersion::problem)
+        entries.filter_map(MemberVersion::problem).map(Message::new)
     }
 }
 
@@ -192,9 +200,13 @@ impl Module<'_> {
     /// Applies even if the workspace has no state, because an attacker could plant one there.
     fn review_fallbacks(&self, unit: &Unit, providers: &KeyProviders<'_>, status: &mut Status) {
         let forgeable = fallbacks::forgeable(providers);
-        let mut problems: Vec<_> = forgeable.iter().map(fallbacks::describe).collect();
+        let mut problems: Vec<_> = forgeable
+            .iter()
+            .map(fallbacks::describe)
+            .map(Message::new)
+            .collect();
         if let Some(problem) = own_block::problem(self.runner.agent(), unit) {
-            problems.push(problem.to_string());
+            problems.push(problem);
         }
         status.fallback_problems = problems.len();
         status.has_configured_team = self.runner.agent().session(&unit.loaded).has_team();
@@ -227,8 +239,8 @@ impl Module<'_> {
             && !self.runner.encryption.is_drill
             && let Err(error) = overridden::check(providers)
         {
-            status.problems.push(error.explain().summary().to_owned());
-            status.instead_of_rekey = Some(overridden::UNSET.to_owned());
+            status.problems.push(error.explain().summary().into());
+            status.instead_of_rekey = Some(overridden::UNSET.into());
             return;
         }
 
@@ -255,10 +267,10 @@ impl Module<'_> {
             && !providers.has_recovery_identity()
             && let Err(error) = require_own_access(providers, address)
         {
-            status.problems.push(error.to_string());
+            status.problems.push(error.explain());
             // A rekey fails on the same check.
             status.instead_of_rekey.get_or_insert_with(|| {
-                "give each configuration its own access to the key file; see the problem that is listed for each state".to_owned()
+                "give each configuration its own access to the key file; see the problem that is listed for each state".into()
             });
         }
 
@@ -275,7 +287,7 @@ impl Module<'_> {
             && let Ok(team) = Team::load(providers, address)
             && status.readers.generation != Some(team.file.contents.current().reference)
         {
-            status.outdated_generation = Some(other_generation(&team, &status.readers));
+            status.outdated_generation = Some(other_generation(&team, &status.readers).into());
         }
         Ok(())
     }
@@ -299,7 +311,7 @@ impl Module<'_> {
         status.add_key_versions(session.providers(), &read.stored);
         if self.runner.encryption.is_drill {
             if !status.encrypted {
-                status.problems.push("it has no recovery key".to_owned());
+                status.problems.push("it has no recovery key".into());
             }
             return Ok(status);
         }
@@ -311,19 +323,19 @@ impl Module<'_> {
             (false, true) => Some("anyone with access to the backend can read it"),
             _ => None,
         };
-        status.problems.extend(problem.map(str::to_owned));
+        status.problems.extend(problem.map(Message::new));
 
         if status.method.is_some()
             && let Some(problem) = added_fields::problem(self, workspace)?
         {
-            status.problems.push(problem.to_string());
+            status.problems.push(problem.explain());
         }
 
         if let Some((method, is_primary)) = &read.method
             && !is_primary
         {
             let problem = format!("only the fallback {method} decrypts it");
-            status.problems.push(problem);
+            status.problems.push(problem.into());
         }
 
         // A list of recipients shows how the readers differ even if this user cannot decrypt.
@@ -341,7 +353,9 @@ impl Module<'_> {
         status: &mut Status,
     ) -> Result<()> {
         let drift = Drift::of(providers, address, stored)?;
-        status.problems.extend(drift.describe());
+        status
+            .problems
+            .extend(drift.describe().into_iter().map(Message::new));
         status.changes_access = drift.changes_access();
 
         for block in providers.config.providers_behind(address) {
@@ -356,7 +370,7 @@ impl Module<'_> {
                 "a configured key cannot read it; replace or remove that key",
                 cause = reason
             );
-            status.problems.push(problem.to_string());
+            status.problems.push(problem.explain());
         }
 
         if let Some(team) = providers.blocks.team_behind(address) {
@@ -402,7 +416,7 @@ impl Module<'_> {
 struct Reading {
     stored: StoredMetadata,
     method: Option<(String, bool)>,
-    failure: Option<String>,
+    failure: Option<Message>,
 }
 
 impl From<Observed> for Reading {

@@ -32,7 +32,7 @@ use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
 use keyhost_config::target::TargetName;
 use keyhost_policy::kind::PluginKind;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, command, message};
 
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
@@ -135,7 +135,8 @@ impl<'a> TeamKey<'a> {
         Some(message!(
             "if {} is lost, no key can recover the states",
             team.block.name(),
-            help = "add an offline age or SSH public key with `keyhost team add --recovery FILE`"
+            help = "add an offline age or SSH public key with `{}`",
+            command!("team add --recovery FILE")
         ))
     }
 }
@@ -195,13 +196,15 @@ fn choose(providers: &KeyProviders<'_>, named: Option<&Address>) -> Result<Addre
         (None, []) if providers.config.has_target(&TargetName::State) => {
             message!(
                 "the configuration has no team key",
-                help = "run `keyhost team convert`"
+                help = "run `{}`",
+                command!("team convert")
             )
         }
         (None, []) => {
             message!(
                 "the configuration has no team key",
-                help = "run `keyhost team init`"
+                help = "run `{}`",
+                command!("team init")
             )
         }
         (None, [first, ..]) => message!(

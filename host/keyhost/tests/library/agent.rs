@@ -8,8 +8,9 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use keyhost::Inputs;
 use keyhost::agent::{Agent, Client, Options, Server};
+use keyhost::key_provider::metadata::Purpose;
+use keyhost::{Error, Inputs, TeamError};
 use keyhost_test_support::{self as support, eventually, give_away};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -36,7 +37,25 @@ fn exchange(server: &Server, request: &[u8]) -> Value {
     stream.shutdown(Shutdown::Write).expect("shutdown");
     let mut response = Vec::new();
     stream.read_to_end(&mut response).expect("response");
-    serde_json::from_slice(&response).expect("JSON")
+    let header = response
+        .split(|byte| *byte == b'\n')
+        .next()
+        .expect("a line");
+    serde_json::from_slice(header).expect("JSON")
+}
+
+#[test]
+fn an_error_of_the_agent_keeps_its_type() {
+    let directory = tempfile::tempdir().expect("directory");
+    let path = directory.path().join("keyhost.hcl");
+    let config = "encryption {\nkey_provider \"team\" \"a\" {}\n}";
+    fs::write(&path, config).expect("configuration");
+    let agent = Agent::new(Options::new(&path, Inputs::default())).expect("agent");
+    let server = Server::start(agent).expect("server");
+
+    let address = "key_provider.team.a".parse().expect("address");
+    let result = Client::new(server.socket(), &path).provide(&address, &Purpose::Encrypt);
+    assert!(matches!(result, Err(Error::Team(TeamError::Missing(_)))));
 }
 
 #[test]

@@ -1,39 +1,9 @@
-//! Causes and advice travel as data. Only `keyhost_secrets::message` writes or reads their layout.
+//! Causes and advice travel as data. Only `keyhost_secrets::message` writes their layout.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 const RENDERER: [&str; 1] = ["host/secrets/src/message.rs"];
-
-/// The files that call `Message::parse`, because an interface there has a whole message in a
-/// `String`. A new interface must take a `Message` instead.
-const ADAPTERS: [&str; 25] = [
-    "compliance/src/untrusted.rs",
-    "host/cli/src/commands/state/rewrite.rs",
-    "host/cli/src/commands/status/text.rs",
-    "host/cli/src/global.rs",
-    "host/cli/src/stderr.rs",
-    "host/config/src/source.rs",
-    "host/keyhost/src/error.rs",
-    "host/keyhost/src/error/tofu.rs",
-    "host/keyhost/src/keys/envelope.rs",
-    "host/keyhost/src/keys/key_provider/checks/passphrase.rs",
-    "host/keyhost/src/keys/log_file.rs",
-    "host/keyhost/src/kms/credentials.rs",
-    "host/keyhost/src/kms/error.rs",
-    "host/keyhost/src/opentofu/agent.rs",
-    "host/keyhost/src/opentofu/encryption.rs",
-    "host/keyhost/src/opentofu/safeguards/diagnosis/finding.rs",
-    "host/keyhost/src/opentofu/server/request.rs",
-    "host/keyhost/src/opentofu/team_commands/retire/state.rs",
-    "host/native/src/provider.rs",
-    "host/sandbox/src/component.rs",
-    "host/sandbox/src/component/imports.rs",
-    "host/sandbox/src/fault.rs",
-    "host/sandbox/src/plugins/error.rs",
-    "host/secrets/src/crypto.rs",
-    "host/storage/src/error.rs",
-];
 
 /// The files that indent a line in a report, in help or in HCL. An error does not belong here.
 const INDENTING: [&str; 19] = [
@@ -119,9 +89,25 @@ fn no_error_spells_out_a_cause() {
     assert_eq!(found, INDENTING, "use `message!(…, cause = …)`");
 }
 
+/// Such a command would not get the options that select the key.
 #[test]
-fn only_the_listed_files_parse_a_message() {
-    assert_eq!(files_with(|line| line.contains("Message::parse")), ADAPTERS);
+fn advice_has_no_command_as_text() {
+    let found = files_with(|line| {
+        let commands = [
+            "doctor",
+            "init`",
+            "pin",
+            "rekey",
+            "state rotate",
+            "status",
+            "team r",
+        ];
+        line.contains("help = \"")
+            && commands
+                .iter()
+                .any(|name| line.contains(&format!("`keyhost {name}")))
+    });
+    assert!(found.is_empty(), "use `command!`: {found:#?}");
 }
 
 /// The names of a file's types that have this visibility, and implement `Explain`.

@@ -5,6 +5,8 @@ use std::io::Write;
 use std::slice;
 use std::sync::Arc;
 
+use keyhost_secrets::message::message;
+
 use age::armor::{ArmoredWriter, Format};
 use age::cli_common::{StdinGuard, UiCallbacks, read_recipients};
 use age::{EncryptError, Encryptor, plugin};
@@ -43,7 +45,7 @@ pub(super) fn encrypt(
         writer.write_all(plaintext)?;
         Ok(writer.finish()?.finish()?)
     };
-    encrypt().map_err(|error| Error::Failed(format!("age encryption failed: {}", one_line(error))))
+    encrypt().map_err(|error| Error::Failed(message!("age encryption failed: {}", one_line(error))))
 }
 
 /// Whether `key` is known to be post-quantum. A plugin declares that only when it encrypts.

@@ -38,7 +38,7 @@ use std::{env, fs, iter, mem};
 use age::DecryptError;
 use keyhost_config::run_secret_command;
 use keyhost_secrets::env_path::home;
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Advice, Explain, Message, advice, command, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::{file, shown_text};
@@ -81,7 +81,7 @@ pub struct Identities {
     /// The lock also serializes passphrase prompts and access to hardware keys.
     sources: Mutex<Vec<LazySource>>,
     /// The advice for a user who has keys, none of which is a recipient.
-    advice: Option<&'static str>,
+    advice: Option<Advice>,
     /// Whether the user named no key, so that those of SSH and sops are tried.
     is_default: bool,
     /// Whether the last failed search met a key that it could not use. It is kept here because
@@ -119,14 +119,17 @@ impl Identities {
             sources.extend(files.filter(|file| file.exists()).map(Source::File));
         }
 
-        let advice = Some("ask a recipient to add your public key and run `keyhost rekey`");
+        let advice = Some(advice!(
+            "ask a recipient to add your public key and run `{}`",
+            command!("rekey")
+        ));
         Self {
             is_default,
             ..Self::new(sources, advice)
         }
     }
 
-    fn new(sources: Vec<Source>, advice: Option<&'static str>) -> Self {
+    fn new(sources: Vec<Source>, advice: Option<Advice>) -> Self {
         let sources = sources.into_iter().map(LazySource::new).collect();
         Self {
             sources: Mutex::new(sources),
@@ -145,9 +148,7 @@ impl Identities {
         let unloaded = sources.iter_mut().filter(|lazy| lazy.loaded.is_none());
         for LazySource { source, loaded } in unloaded {
             let unusable = |reason: Message| {
-                Error::AccessDenied(
-                    message!("cannot use {}: ", source.name(), then = reason).to_string(),
-                )
+                Error::AccessDenied(message!("cannot use {}: ", source.name(), then = reason))
             };
 
             let file = source.load(prompter).map_err(unusable)?;
@@ -226,7 +227,7 @@ impl Identities {
         }
         self.has_unusable_key
             .store(failure.has_unusable_key, Ordering::Relaxed);
-        Err(failure.into_error(self.advice, self.is_default))
+        Err(failure.into_error(self.advice.as_ref(), self.is_default))
     }
 
     /// Whether the user is a recipient, but has only the public half of that SSH key here, as when

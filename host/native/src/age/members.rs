@@ -18,6 +18,7 @@ use age::DecryptError;
 use age::armor::Format;
 use age::secrecy::ExposeSecret;
 use age_core::format::{FileKey, Stanza};
+use keyhost_secrets::message::Message;
 use keyhost_secrets::secret::Secret;
 use zeroize::Zeroizing;
 
@@ -52,7 +53,7 @@ impl Key {
     pub fn parse(line: &str) -> Result<Self> {
         PublicKey::parse(line)
             .map(Self)
-            .map_err(|reason| Error::Configuration(reason.to_string()))
+            .map_err(|reason| Error::Configuration(Message::new(reason)))
     }
 
     /// Parses a file with one key per line. `name` is its name in errors. Also returns the place of
@@ -70,14 +71,16 @@ impl Key {
             match PublicKey::parse(line) {
                 Ok(key) => keys.push(Self(key)),
                 Err(reason @ Rejected::Unsupported(_)) => skipped.push(at_line(&reason)),
-                Err(reason) => return Err(Error::Configuration(at_line(&reason))),
+                Err(reason) => return Err(Error::Configuration(at_line(&reason).into())),
             }
         }
 
         if keys.is_empty() {
             let reason = skipped.into_iter().next();
             return Err(Error::Configuration(
-                reason.unwrap_or_else(|| format!("{name} has no public keys")),
+                reason
+                    .unwrap_or_else(|| format!("{name} has no public keys"))
+                    .into(),
             ));
         }
         Ok((keys, skipped))
@@ -90,7 +93,7 @@ impl Key {
     pub fn of_block(inline: &[String], file: Option<&Path>) -> Result<Vec<Self>> {
         let recipients = Recipients::new(inline, file)?;
         match recipients.skipped().first() {
-            Some(reason) => Err(Error::Configuration(reason.clone())),
+            Some(reason) => Err(Error::Configuration(reason.clone().into())),
             None => Ok(recipients.keys.into_iter().map(Self).collect()),
         }
     }

@@ -37,7 +37,7 @@ impl Recipients {
         for (number, entry) in (1..).zip(inline) {
             let place = format!("recipient {number}");
             if text::lines(entry).next().is_none() {
-                return Err(Error::Configuration(format!("{place} is empty")));
+                return Err(Error::Configuration(message!("{place} is empty")));
             }
             for (_, line) in text::lines(entry) {
                 list.add(line, &place)?;
@@ -57,16 +57,16 @@ impl Recipients {
             return Ok(list);
         }
         Err(Error::Configuration(match (list.skipped.first(), file) {
-            (Some(reason), _) => format!("no usable recipients: {reason}"),
-            (None, Some(path)) => format!("{} has no public keys", shown_text::path(path)),
+            (Some(reason), _) => message!("no usable recipients: {reason}"),
+            (None, Some(path)) => message!("{} has no public keys", shown_text::path(path)),
             (None, None) => {
-                message!("no recipients", help = "set recipients or recipients_file").to_string()
+                message!("no recipients", help = "set recipients or recipients_file")
             }
         }))
     }
 
     fn add(&mut self, line: &str, place: &str) -> Result<()> {
-        let invalid = |reason: &str| Error::Configuration(format!("{place}: {reason}"));
+        let invalid = |reason: &str| Error::Configuration(message!("{place}: {reason}"));
         match PublicKey::parse(line) {
             Err(Rejected::Invalid(reason)) => return Err(invalid(reason)),
             Err(Rejected::Unsupported(reason)) => self.skipped.push(format!("{place}: {reason}")),

@@ -180,7 +180,7 @@ impl WrappedKey {
 }
 
 pub(super) fn damaged(error: impl std::fmt::Display) -> Error {
-    Error::Metadata(one_line(error))
+    Error::Metadata(one_line(error).into())
 }
 
 /// A reader that returns the whole header when asked for a line. The `age` crate reparses the
@@ -218,7 +218,7 @@ mod tests {
         let metadata = serde_json::json!({ "encrypted_key": header }).to_string();
         let refused = WrappedKey::parse(&metadata);
         assert!(
-            matches!(refused, Err(Error::Metadata(message)) if message.contains("200 recipients"))
+            matches!(refused, Err(Error::Metadata(message)) if message.to_string().contains("200 recipients"))
         );
     }
 
@@ -234,7 +234,7 @@ mod tests {
 
         assert_eq!(parse(520).expect("a team's key").members(), 0);
         assert!(
-            matches!(parse(7_000), Err(Error::Metadata(message)) if message.contains("520 recipients"))
+            matches!(parse(7_000), Err(Error::Metadata(message)) if message.to_string().contains("520 recipients"))
         );
     }
 }

@@ -11,7 +11,7 @@ use aws_credential_types::provider::SharedCredentialsProvider;
 use aws_runtime::env_config::file::EnvConfigFiles;
 use aws_types::os_shim_internal::{Env, Fs};
 use keyhost_http::{Client, Proxies, Tls};
-use keyhost_secrets::message::{Message, message, shell_word};
+use keyhost_secrets::message::{Explain, Message, message, shell_word};
 use keyhost_secrets::{shown_text, threads};
 use parking_lot::Mutex;
 use tokio::runtime::Builder;
@@ -81,7 +81,7 @@ impl Account {
                 "no AWS region is configured",
                 help = "set the attribute region, or AWS_REGION"
             );
-            Error::Configuration(message.to_string())
+            Error::Configuration(message)
         })?;
 
         // As in OpenTofu, the block takes precedence over the environment.
@@ -182,7 +182,7 @@ impl Profile {
                 shown_text::sanitize(&self.name),
                 help = "correct the attribute profile, or AWS_PROFILE"
             );
-            return Err(Error::Configuration(message.to_string()));
+            return Err(Error::Configuration(message));
         }
         Ok(())
     }
@@ -281,7 +281,7 @@ fn block_on<T: Send>(call: impl Future<Output = T> + Send) -> Result<T> {
         Ok(runtime.block_on(call))
     })
     .flatten()
-    .map_err(|error| Error::Failed(error.to_string()))
+    .map_err(|error| Error::Failed(error.explain()))
 }
 
 fn static_credentials(settings: &Settings) -> Result<Option<Credentials>> {
@@ -293,7 +293,7 @@ fn static_credentials(settings: &Settings) -> Result<Option<Credentials>> {
         }
         // Falling back to the environment would silently use another identity.
         _ => Err(Error::Configuration(
-            "static credentials need both access_key and secret_key".to_owned(),
+            "static credentials need both access_key and secret_key".into(),
         )),
     }
 }

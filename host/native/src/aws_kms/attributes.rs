@@ -54,7 +54,7 @@ impl Attributes {
     /// # Errors
     /// [`Error::Configuration`] that names the invalid attribute.
     pub(super) fn check(&self) -> Result<()> {
-        let invalid = |message: &str| Err(Error::Configuration(message.to_owned()));
+        let invalid = |message: &str| Err(Error::Configuration(message.into()));
         if self.kms_key_id.is_empty() {
             return invalid("kms_key_id is empty");
         }

@@ -3,7 +3,7 @@
 use keyhost_secrets::message::{Message, shell_word};
 use keyhost_secrets::shown_text::sanitize;
 
-use crate::provider::RESTART_AFTER_LOGIN;
+use crate::provider::needing_login;
 
 /// The error codes of KMS and STS for credentials that have expired or were replaced.
 const REJECTIONS: [&str; 3] = ["ExpiredToken", "InvalidClientTokenId", "UnrecognizedClient"];
@@ -14,9 +14,7 @@ pub(super) fn if_rejected(refusal: Message, code: &str) -> Message {
         return refusal;
     }
 
-    refusal
-        .help("renew the credentials, for example with `aws sso login`")
-        .help(RESTART_AFTER_LOGIN)
+    needing_login(refusal.help("renew the credentials, for example with `aws sso login`"))
 }
 
 /// Adds advice to a failure to load credentials. The AWS CLI accepts more profiles than the SDK.
@@ -30,10 +28,10 @@ pub(super) fn unusable(failure: Message, profile: Option<&str>) -> Message {
         None => (String::new(), ""),
     };
 
-    failure
+    let advised = failure
         .help(format!("if an SSO login has expired, run `aws sso login{option}`"))
         .help(format!(
             "if the AWS CLI works, {first}run `eval \"$(aws configure export-credentials{option} --format env)\"`"
-        ))
-        .help(RESTART_AFTER_LOGIN)
+        ));
+    needing_login(advised)
 }

@@ -16,7 +16,7 @@ use aws_sdk_sts::config::Builder;
 use aws_sdk_sts::error::{ProvideErrorMetadata, SdkError};
 use aws_sdk_sts::types::{self, PolicyDescriptorType, Tag};
 use keyhost_policy::duration;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use serde::Deserialize;
@@ -111,7 +111,7 @@ impl Role {
 }
 
 fn invalid(name: &str, reason: &str) -> Error {
-    Error::Configuration(format!("invalid {name}: {reason}"))
+    Error::Configuration(message!("invalid {name}: {reason}"))
 }
 
 pub(super) struct Roles {
@@ -195,7 +195,7 @@ impl Roles {
             .iter()
             .map(|(key, value)| Tag::builder().key(key).value(value).build())
             .collect::<std::result::Result<Vec<_>, _>>()
-            .map_err(|error| Error::Configuration(error.to_string()))?;
+            .map_err(|error| Error::Configuration(Message::new(error)))?;
 
         let request = self
             .client(config, Some(source))
@@ -220,19 +220,17 @@ impl Roles {
 async fn base_credentials(config: &SdkConfig, profile: Option<&str>) -> Result<Credentials> {
     let provider = config
         .credentials_provider()
-        .ok_or_else(|| Error::Failed("found no AWS credentials".to_owned()))?;
+        .ok_or_else(|| Error::Failed("found no AWS credentials".into()))?;
 
     provider.provide_credentials().await.map_err(|error| {
         if matches!(error, CredentialsError::CredentialsNotLoaded(_)) {
             let help = "run `aws login`, `aws configure` or `aws sso login`, or set AWS_PROFILE";
-            return Error::Failed(
-                message!("found no AWS credentials", help = "{help}").to_string(),
-            );
+            return Error::Failed(message!("found no AWS credentials", help = "{help}"));
         }
 
         let causes = shown_text::sanitize(&causes(&error)[1..].join(": "));
         let message = message!("cannot load AWS credentials", cause = causes);
-        Error::Failed(login::unusable(message, profile).to_string())
+        Error::Failed(login::unusable(message, profile))
     })
 }
 
@@ -254,8 +252,7 @@ fn policies(role: &Role) -> Option<Vec<PolicyDescriptorType>> {
 }
 
 fn credentials(issued: Option<types::Credentials>) -> Result<Credentials> {
-    let issued =
-        issued.ok_or_else(|| Error::Failed("AWS STS returned no credentials".to_owned()))?;
+    let issued = issued.ok_or_else(|| Error::Failed("AWS STS returned no credentials".into()))?;
     Ok(Credentials::new(
         issued.access_key_id,
         issued.secret_access_key,
@@ -277,5 +274,8 @@ where
     };
     let reason = shown_text::sanitize(&reason);
     let message = message!("{who} cannot assume {arn}", cause = reason);
-    Error::Failed(login::if_rejected(message, error.code().unwrap_or_default()).to_string())
+    Error::Failed(login::if_rejected(
+        message,
+        error.code().unwrap_or_default(),
+    ))
 }

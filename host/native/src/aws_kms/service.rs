@@ -10,6 +10,7 @@ use aws_sigv4::http_request::{SignableBody, SignableRequest, SigningSettings, si
 use aws_sigv4::sign::v4::SigningParams;
 use aws_types::service_config::ServiceConfigKey;
 use keyhost_http::{Client, Response};
+use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text;
 use serde::Deserialize;
 
@@ -43,7 +44,7 @@ impl Service {
                 .bytes()
                 .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
         {
-            return Err(Error::Configuration(format!(
+            return Err(Error::Configuration(message!(
                 "invalid AWS region \"{}\"",
                 shown_text::sanitize(region)
             )));
@@ -72,7 +73,7 @@ impl Service {
         credentials: Credentials,
     ) -> Result<Response> {
         let unusable = |error: &dyn fmt::Display| {
-            Error::Failed(format!("the credentials for {self} are unusable: {error}"))
+            Error::Failed(message!("the credentials for {self} are unusable: {error}"))
         };
         let target = format!("TrentService.{action}");
         let headers = [

@@ -3,6 +3,8 @@
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
+use keyhost_secrets::message::{Explain, message};
+
 use tokio::runtime::{Builder, Runtime};
 
 use crate::provider::{Error, Result};
@@ -32,8 +34,8 @@ impl Worker {
             // Give the task a moment to kill its child process before this process exits.
             let _ = receiver.recv_timeout(Duration::from_secs(1));
             Error::Failed(match error {
-                RecvTimeoutError::Timeout => format!("timed out after {TIMEOUT:?}"),
-                RecvTimeoutError::Disconnected => "the credential library crashed".to_owned(),
+                RecvTimeoutError::Timeout => message!("timed out after {TIMEOUT:?}"),
+                RecvTimeoutError::Disconnected => "the credential library crashed".into(),
             })
         })?
     }
@@ -45,7 +47,7 @@ impl Worker {
                 .worker_threads(1)
                 .enable_all()
                 .build()
-                .map_err(|error| Error::Failed(error.to_string()))?,
+                .map_err(|error| Error::Failed(error.explain()))?,
         };
         Ok(self.0.insert(runtime))
     }

@@ -5,6 +5,7 @@ use std::{env, fs};
 
 use keyhost_http::{Client, ClientBuilder, Proxies, StatusCode, Tls};
 use keyhost_policy::duration;
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 
 use crate::files;
@@ -109,7 +110,7 @@ fn certificates() -> Result<Tls> {
     if certificate.is_some() != key.is_some() {
         let certificate = full_name("CLIENT_CERT");
         let key = full_name("CLIENT_KEY");
-        return Err(Error::Configuration(format!(
+        return Err(Error::Configuration(message!(
             "{certificate} and {key} must be set together"
         )));
     }
@@ -131,7 +132,7 @@ fn pem(name: &str) -> Result<Option<Secret>> {
 
 /// Concatenates the files under `directory`, without following links to directories.
 fn read_directory(directory: &Path) -> Result<Vec<u8>> {
-    let failed = |error| Error::Failed(format!("failed to read {}: {error}", full_name("CAPATH")));
+    let failed = |error| Error::Failed(message!("failed to read {}: {error}", full_name("CAPATH")));
     let mut bundle = Vec::new();
     for entry in fs::read_dir(directory).map_err(failed)? {
         let path = entry.map_err(failed)?.path();

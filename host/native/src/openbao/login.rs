@@ -80,7 +80,7 @@ impl Login {
         let (name, mount, method) = match (role_id, role, settings.secret("jwt")) {
             (Some(_), Some(_), _) => {
                 let message = "set either role_id (AppRole) or role (JWT, Kubernetes), not both";
-                return Err(Error::Configuration(message.to_owned()));
+                return Err(Error::Configuration(message.into()));
             }
             (Some(name), None, _) => (
                 name,

@@ -18,7 +18,7 @@ use serde_json::Value;
 use super::environment::{self, variable};
 use super::login::{Login, Role};
 use crate::files::read_credential;
-use crate::provider::{Error, RESTART_AFTER_LOGIN, Result, Settings, TRY_LATER};
+use crate::provider::{Error, Result, Settings, TRY_LATER, needing_login};
 use crate::remote;
 
 const DEFAULT_ADDRESS: &str = "https://127.0.0.1:8200";
@@ -131,7 +131,7 @@ impl Server {
         if response.status.is_success() {
             return response
                 .json()
-                .ok_or_else(|| Error::Failed(format!("{self} sent an unexpected response")));
+                .ok_or_else(|| Error::Failed(message!("{self} sent an unexpected response")));
         }
 
         if matches!(response.status.as_u16(), 401 | 403) && !matches!(self.login, Login::Anonymous)
@@ -142,28 +142,20 @@ impl Server {
         let identity = self.login.identity();
         let reason = reason(response);
         Err(match (response.status.as_u16(), &self.login) {
-            (401 | 403, Login::Anonymous) => Error::AccessDenied(
-                message!(
-                    "{self} denied access to {path}, and there is no token",
-                    cause = reason,
-                    help = "run `bao login`, set BAO_TOKEN, or set a role to log in with",
-                    help = "{RESTART_AFTER_LOGIN}"
-                )
-                .to_string(),
-            ),
-            (403, _) => Error::AccessDenied(
-                message!(
-                    "{self} denied {identity} access to {path}",
-                    cause = reason,
-                    help = "check that the token is valid and that its policy allows \"update\" on that path",
-                    help = "{RESTART_AFTER_LOGIN}"
-                )
-                .to_string(),
-            ),
+            (401 | 403, Login::Anonymous) => Error::AccessDenied(needing_login(message!(
+                "{self} denied access to {path}, and there is no token",
+                cause = reason,
+                help = "run `bao login`, set BAO_TOKEN, or set a role to log in with"
+            ))),
+            (403, _) => Error::AccessDenied(needing_login(message!(
+                "{self} denied {identity} access to {path}",
+                cause = reason,
+                help = "check that the token is valid and that its policy allows \"update\" on that path"
+            ))),
             (status, _) => {
                 let help = matches!(status, 429 | 500..).then_some(TRY_LATER);
                 let message = message!("{self} refused {path} for {identity}", cause = reason);
-                Error::Failed(message.or_help(help).to_string())
+                Error::Failed(message.or_help(help))
             }
         })
     }
@@ -188,12 +180,12 @@ impl Server {
                 "{self} rejected the login of {identity}",
                 cause = reason(&response)
             );
-            return Err(Error::Failed(message.to_string()));
+            return Err(Error::Failed(message));
         }
 
         let token = Secret::from(self.parse::<LoggedIn>(&path, &response)?.auth.client_token);
         if !token.expose().iter().all(u8::is_ascii_graphic) {
-            return Err(Error::Failed(format!("{self} sent an unusable token")));
+            return Err(Error::Failed(message!("{self} sent an unusable token")));
         }
         issued.push(token.clone());
         Ok(token)

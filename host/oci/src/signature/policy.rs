@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::Path;
 
 use keyhost_config::components::Signer;
+use keyhost_secrets::message::{Advice, advice, command};
 use keyhost_secrets::sha256::Digest;
 use sigstore_verify::crypto::{KeyAlgorithm, SigningScheme};
 use sigstore_verify::trust_root::{SIGSTORE_PRODUCTION_TRUSTED_ROOT, TrustedRoot};
@@ -105,14 +106,17 @@ impl Policy {
         }
     }
 
-    pub(super) fn help_for_invalid_signature(&self) -> &'static str {
+    pub(super) fn help_for_invalid_signature(&self) -> Advice {
         match self.signer {
             Some(Signer::Keyless {
                 trusted_root: None, ..
             }) => {
-                "for a private Sigstore instance, or keys newer than this keyhost, use `keyhost add --trusted-root FILE`"
+                advice!(
+                    "for a private Sigstore instance, or keys newer than this keyhost, use `{}`",
+                    command!("add --trusted-root FILE")
+                )
             }
-            _ => "do not use this component; contact its publisher",
+            _ => "do not use this component; contact its publisher".into(),
         }
     }
 }

@@ -55,7 +55,7 @@ fn writable_entry(cache: &Cache, component: Digest) -> Result<Entry<'_>, Refused
             "cannot locate the compile cache",
             help = "pass --cache-dir DIRECTORY"
         );
-        Refused::Cache(message.to_string())
+        Refused::Cache(message)
     })?;
 
     entry
@@ -71,5 +71,5 @@ fn unwritable(entry: &Entry<'_>, reason: &io::Error) -> Refused {
         cause = reason,
         help = "pass a --cache-dir that only you can write to, or a new one for keyhost to create"
     );
-    Refused::Cache(message.to_string())
+    Refused::Cache(message)
 }

@@ -29,7 +29,7 @@ use lock::Lock;
 const NOT_EXECUTABLE: &str = "unable to make memory executable";
 
 /// Receives a warning when the cache cannot be used. Loading continues without the cache.
-pub type Warn = Box<dyn Fn(&str) + Send + Sync>;
+pub type Warn = Box<dyn Fn(&Message) + Send + Sync>;
 
 /// Receives the name of a component whose compilation is slow.
 type Announce = Box<dyn Fn(&str) + Send + Sync>;
@@ -126,7 +126,7 @@ impl Cache {
         let code = compile(wasm)?;
         if let Err(reason) = entry.write(&code) {
             let directory = shown_text::path(entry.directory);
-            (self.warn)(&format!(
+            (self.warn)(&message!(
                 "failed to write to the compile cache {directory}: {reason}"
             ));
         }
@@ -156,7 +156,7 @@ impl Cache {
             Err(error) => error.to_string(),
         };
 
-        (self.warn)(&format!("ignoring the compile cache {path}: {reason}"));
+        (self.warn)(&message!("ignoring the compile cache {path}: {reason}"));
         Ok(None)
     }
 

@@ -193,7 +193,7 @@ impl Interface {
             if let Some(hint) = self.missing_grant(import, grants, kind) {
                 return Err(InterfaceError::NotGranted {
                     import: import.clone(),
-                    hint: self.with_other_hints(hint, grants, kind),
+                    advice: self.with_other_hints(hint, grants, kind),
                 });
             }
         }
@@ -248,7 +248,7 @@ impl Interface {
     }
 
     /// Names every missing grant, so that the operator can decide on them together.
-    fn with_other_hints(&self, first: String, grants: &Grants, kind: PluginKind) -> String {
+    fn with_other_hints(&self, first: String, grants: &Grants, kind: PluginKind) -> Vec<String> {
         let mut others = Vec::new();
         for import in self.imports_beyond_wasi() {
             if is_grantable(import, kind)
@@ -265,10 +265,8 @@ impl Interface {
             others.push(hint.to_owned());
         }
 
+        others.insert(0, first);
         others
-            .into_iter()
-            .fold(Message::new(first), Message::help)
-            .to_string()
     }
 
     /// Whether the component can supply keys that it chose itself. Such keys may encrypt only if
@@ -379,7 +377,7 @@ pub enum InterfaceError {
         /// The import.
         import: String,
         /// How to grant it.
-        hint: String,
+        advice: Vec<String>,
     },
     /// An import or export has a canonical name, whose version is shortened.
     CanonicalName(String),
@@ -415,11 +413,10 @@ impl Explain for InterfaceError {
                 "has canonical interface names, such as {name}, which keyhost does not support",
                 help = "build it with full versions in its names; with wasm-tools, omit --emit-canonical-names"
             ),
-            Self::NotGranted { import, hint } => {
-                // `hint` has the text of all help lines, without the first label.
-                let message = message!("imports {import}, which is not granted", help = "{hint}");
-                Message::parse(&message.to_string())
-            }
+            Self::NotGranted { import, advice } => advice.iter().fold(
+                message!("imports {import}, which is not granted"),
+                Message::help,
+            ),
         }
     }
 }

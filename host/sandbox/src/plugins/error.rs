@@ -5,13 +5,14 @@ use std::fmt;
 use keyhost_policy::descriptor::InvalidDescriptor;
 use keyhost_policy::limits::{Limit, LimitExceeded};
 use keyhost_secrets::message::{Explain, Message, message};
+use serde::{Deserialize, Serialize};
 use wasmtime::Store;
 
 use crate::call_state::State;
 use crate::fault::Fault;
 
 /// The kind of error that a component returned, or that the host found in its response.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum ErrorKind {
     /// The component rejected its configuration.
@@ -37,7 +38,7 @@ impl fmt::Display for ErrorKind {
 }
 
 /// Why a call failed.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 #[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum CallError {
@@ -60,7 +61,7 @@ pub enum CallError {
 impl Explain for CallError {
     fn explain(&self) -> Message {
         match self {
-            Self::Guest { kind, message } => message!("{kind}", then = Message::parse(message)),
+            Self::Guest { kind, message } => message!("{kind}", then = message),
             Self::Fault(error) => error.explain(),
             Self::Descriptor(error) => Message::new(error),
         }

@@ -105,7 +105,7 @@ fn apply_with<C>(
 where
     C: AeadInOut<NonceSize = U12, TagSize = U16> + KeyInit,
 {
-    let invalid = |problem: String| Err(CryptoError::InvalidParameter(problem));
+    let invalid = |problem: String| Err(CryptoError::InvalidParameter(problem.into()));
     let Ok(cipher) = C::new_from_slice(key.expose()) else {
         let length = key.len();
         return invalid(format!(

@@ -4,6 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 
 use super::CryptoError;
+use crate::message::message;
 use crate::secret::Secret;
 
 /// A binary-to-text encoding.
@@ -37,12 +38,12 @@ pub fn decode_hex(text: &Secret) -> Result<Secret, CryptoError> {
         .map_err(|error| {
             CryptoError::InvalidParameter(match error {
                 hex::FromHexError::OddLength => {
-                    format!("an odd number of digits ({})", text.len())
+                    message!("an odd number of digits ({})", text.len())
                 }
                 hex::FromHexError::InvalidHexCharacter { index, .. } => {
-                    format!("character {} is not a hexadecimal digit", index + 1)
+                    message!("character {} is not a hexadecimal digit", index + 1)
                 }
-                hex::FromHexError::InvalidStringLength => "invalid length".to_owned(),
+                hex::FromHexError::InvalidStringLength => "invalid length".into(),
             })
         })
 }
@@ -53,7 +54,7 @@ pub fn decode_hex(text: &Secret) -> Result<Secret, CryptoError> {
 /// [`CryptoError::InvalidParameter`] when the lengths differ.
 pub fn xor(a: &Secret, b: &Secret) -> Result<Secret, CryptoError> {
     if a.len() != b.len() {
-        return Err(CryptoError::InvalidParameter(format!(
+        return Err(CryptoError::InvalidParameter(message!(
             "xor of {} and {} bytes: the lengths must be equal",
             a.len(),
             b.len()

@@ -14,6 +14,7 @@ use sha2::{Sha256, Sha512};
 use zeroize::Zeroize;
 
 use super::{CryptoError, HashFunction, pbkdf2};
+use crate::message::Message;
 use crate::secret::Secret;
 use crate::{memory, threads};
 use budget::Budget;
@@ -155,8 +156,8 @@ fn argon2_error(error: argon2::Error) -> CryptoError {
     invalid(format!("argon2id: {error}"))
 }
 
-fn invalid(reason: impl ToString) -> CryptoError {
-    CryptoError::InvalidParameter(reason.to_string())
+fn invalid(reason: impl std::fmt::Display) -> CryptoError {
+    CryptoError::InvalidParameter(Message::new(reason))
 }
 
 /// Runs Argon2id with its lanes in parallel, within the memory budget.

@@ -5,6 +5,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use sha2::{Sha256, Sha512};
 
 use super::{CryptoError, HashFunction};
+use crate::message::message;
 use crate::secret::Secret;
 
 /// The HMAC of a message.
@@ -14,7 +15,7 @@ use crate::secret::Secret;
 pub fn hmac(key: &Secret, message: &[u8], hash: HashFunction) -> Result<Vec<u8>, CryptoError> {
     fn compute<M: Mac + KeyInit>(key: &Secret, message: &[u8]) -> Result<Vec<u8>, CryptoError> {
         let mut mac = <M as KeyInit>::new_from_slice(key.expose())
-            .map_err(|_| CryptoError::InvalidParameter("invalid hmac key length".to_owned()))?;
+            .map_err(|_| CryptoError::InvalidParameter("invalid hmac key length".into()))?;
         mac.update(message);
         Ok(mac.finalize().into_bytes().to_vec())
     }
@@ -34,7 +35,7 @@ pub fn hkdf(key: &Secret, info: &[u8], length: usize) -> Result<Secret, CryptoEr
     Hkdf::<Sha256>::new(None, key.expose())
         .expand(info, &mut output)
         .map_err(|_| {
-            CryptoError::InvalidParameter(format!(
+            CryptoError::InvalidParameter(message!(
                 "the hkdf length must be at most 8160 bytes, not {length}"
             ))
         })?;

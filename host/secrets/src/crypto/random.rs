@@ -4,6 +4,7 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use super::CryptoError;
+use crate::message::message;
 
 /// A source of random bytes: the operating system, or a deterministic generator.
 #[derive(Debug)]
@@ -37,7 +38,7 @@ impl Random {
 pub fn bytes(length: usize) -> Result<Vec<u8>, CryptoError> {
     let mut bytes = vec![0; length];
     getrandom::fill(&mut bytes).map_err(|error| {
-        CryptoError::InvalidParameter(format!(
+        CryptoError::InvalidParameter(message!(
             "the system's random number generator failed: {error}"
         ))
     })?;

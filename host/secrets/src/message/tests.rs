@@ -1,6 +1,6 @@
 use std::io;
 
-use super::{Explain, Message, message};
+use super::{Advice, Command, Explain, Message, Need, advice, command, message};
 
 fn nested() -> Message {
     let first = message!("a", help = "x");
@@ -17,8 +17,11 @@ fn each_piece_of_advice_appears_once_after_the_causes() {
 
 #[test]
 fn general_advice_applies_only_to_a_message_without_any() {
-    assert_eq!(nested().or_help(Some("z")).advice(), ["x", "y"]);
-    assert_eq!(nested().without_help().or_help(Some("z")).advice(), ["z"]);
+    assert_eq!(nested().or_help(Some("z")), nested());
+    assert_eq!(
+        nested().without_help().or_help(Some("z")).advice(),
+        ["z".into()]
+    );
 }
 
 #[test]
@@ -29,7 +32,7 @@ fn the_causes_of_a_nested_message_stay_below_it() {
 
 #[test]
 fn only_advice_is_replaced() {
-    let message = nested().map_advice(str::to_uppercase);
+    let message = nested().map_advice(|advice| advice.to_string().to_uppercase().into());
     assert_eq!(message.one_line(), "failed: a: b: c: d: a; X; Y");
 }
 
@@ -53,17 +56,43 @@ fn an_io_error_keeps_the_advice_of_its_message() {
 }
 
 #[test]
-fn parsing_recovers_a_message() {
-    assert_eq!(Message::parse(&nested().to_string()), nested());
-    let mixed = Message::parse("a\nhelp: x\n  b\nhelp: x");
-    assert_eq!(mixed, message!("a", cause = "b", help = "x"));
-}
-
-#[test]
 fn a_summary_or_cause_cannot_pose_as_advice() {
     for text in ["help: x", "a\n  help: x"] {
-        let message = Message::parse(text);
+        let message = Message::new(text);
         assert!(message.advice().is_empty());
         assert_eq!(message.to_string(), text);
     }
+}
+
+#[test]
+fn only_a_command_is_completed() {
+    let file = "`keyhost rekey`\0";
+    let advice = advice!("delete {}, then run `{}`", file, command!("team retire"));
+    let text = advice.render(|command| command.line() + " --key k");
+    assert_eq!(
+        text,
+        "delete `keyhost rekey`, then run `keyhost team retire --key k`"
+    );
+}
+
+#[test]
+fn joined_advice_keeps_its_commands_in_order() {
+    let pipeline = command!("state decrypt a").pipe(command!("exec -- tofu state push -"));
+    let advice = Advice::from("1 ") + advice!("{} 2 ", pipeline) + advice!("{}", command!("rekey"));
+
+    let names = Vec::from_iter(advice.commands().iter().map(Command::name));
+    assert_eq!(names, ["state", "rekey"]);
+    assert_eq!(
+        advice.to_string(),
+        "1 keyhost state decrypt a | keyhost exec -- tofu state push - 2 keyhost rekey"
+    );
+}
+
+#[test]
+fn a_message_has_the_commands_and_needs_of_its_causes() {
+    let cause = message!("b", help = "run `{}`", command!("doctor")).needing(Need::Login);
+    let message = message!("a", cause = cause);
+
+    assert_eq!(message.advice()[0].commands(), [command!("doctor")]);
+    assert!(message.needs(Need::Login) && !message.needs(Need::Terminal));
 }

@@ -3,7 +3,7 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::shown_text;
 use redb::Error;
 
@@ -35,11 +35,11 @@ pub(super) fn to_storage_error(path: &Path, error: Error) -> StorageError {
                 ),
             );
         }
-        other => return failed(path, other),
+        other => return failed(path, Message::new(other)),
     };
     StorageError::Damaged(shown_text::path(path), reason)
 }
 
-pub(super) fn failed(path: &Path, reason: impl ToString) -> StorageError {
-    StorageError::Failed(shown_text::path(path), reason.to_string())
+pub(super) fn failed(path: &Path, reason: impl Explain) -> StorageError {
+    StorageError::Failed(shown_text::path(path), reason.explain())
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Explain, Message, message};
 use redis::{ErrorKind, RedisError};
 
 use crate::error::StorageError;
@@ -18,7 +18,7 @@ pub(super) fn to_storage_error(
     error: &RedisError,
 ) -> StorageError {
     let unavailable =
-        |reason: Message| StorageError::Unavailable(location.to_owned(), reason.to_string());
+        |reason: Message| StorageError::Unavailable(location.to_owned(), reason.explain());
 
     if error.kind() == ErrorKind::AuthenticationFailed {
         return unavailable(authentication_failed());
@@ -47,7 +47,7 @@ pub(super) fn to_storage_error(
         )),
         code => {
             let reason = code.map_or_else(|| client_reason(error), server_reason);
-            StorageError::Failed(location.to_owned(), reason.to_string())
+            StorageError::Failed(location.to_owned(), reason.explain())
         }
     }
 }

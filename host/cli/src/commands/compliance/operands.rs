@@ -9,7 +9,7 @@ use keyhost_config::Config;
 use keyhost_config::components::{ComponentConfig, Listing};
 use keyhost_policy::descriptor::is_name;
 use keyhost_sandbox::component::Refused;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{advice, command, message};
 
 use crate::cli::{Compliance, Global, ReportFormat};
 use crate::commands::components::{print_errors, read_listing};
@@ -97,7 +97,7 @@ impl Operands {
                 Some(component) => self.blocks.push((file.clone(), component.clone())),
                 None if keyhost_components::named(name).is_some() && !Path::new(name).exists() => {
                     let reason = "is bundled with keyhost, which does not include its case file";
-                    return Err(Refused::Source(name.into(), reason.to_owned()).into());
+                    return Err(Refused::Source(name.into(), reason.into()).into());
                 }
                 None => self.add_path(Path::new(name)),
             }
@@ -244,6 +244,9 @@ fn type_name<'a>(global: &Global, operand: &'a Path) -> Result<Option<&'a str>, 
 }
 
 fn needs_one(summary: &str, pinned: &[Pinned]) -> UsageError {
-    let help = "name one by its type, as in `keyhost compliance TYPE`";
+    let help = advice!(
+        "name one by its type, as in `{}`",
+        command!("compliance TYPE")
+    );
     UsageError::new(message!("{summary}").or_help((!pinned.is_empty()).then_some(help)))
 }

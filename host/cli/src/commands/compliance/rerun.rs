@@ -5,6 +5,7 @@ use std::env;
 use keyhost_compliance::Report;
 use keyhost_compliance::mock::Mock;
 use keyhost_compliance::runner::Options;
+use keyhost_secrets::message::command;
 
 use crate::cli::{Compliance, Global};
 use crate::{advice, files};
@@ -17,7 +18,7 @@ pub(super) fn complete(report: &mut Report, global: &Global, command: &Complianc
     // A configuration does not load without its variables. The advice hides those that may be secret.
     let has_variables = !global.var.is_empty() || !global.var_file.is_empty();
     if has_variables && report.block_grants().is_some() {
-        report.rerun_start = advice::current().script_line(&report.rerun_start);
+        report.rerun_start = advice::current().script_line(&command!("compliance"));
     }
 
     let mut mock = command.mock.as_ref();

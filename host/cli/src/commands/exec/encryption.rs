@@ -25,7 +25,7 @@ use keyhost_config::outline::Outline;
 use keyhost_config::source::ConfigError;
 use keyhost_config::target::TargetName;
 use keyhost_policy::kind::PluginKind;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{command, message};
 use keyhost_secrets::threads::side_by_side;
 use zeroize::Zeroizing;
 
@@ -299,7 +299,8 @@ fn require_root_config(global: &Global, invocation: &Invocation) -> Result<(), C
         return Err(ConfigError::from(message!(
             "cannot find keyhost.hcl",
             cause = "only the directories below this one have one",
-            help = "run `keyhost team init` here with the members' public keys; each module keeps the key of its nearest keyhost.hcl",
+            help = "run `{}` here with the members' public keys; each module keeps the key of its nearest keyhost.hcl",
+            command!("team init"),
             help = "or put keyhost's `tofu` shim first in PATH, and run the command without `exec`"
         )));
     }

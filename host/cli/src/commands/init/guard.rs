@@ -3,7 +3,7 @@
 //! `init` guards every module that it covers, or fails. A module whose own `encryption` block
 //! encrypts its state needs no guard, and gets the steps for moving to keyhost.
 //!
-//! Functions that return a `String` return lines of the report, or none if there is nothing to say.
+//! Functions that return text return lines of the report, or none if there is nothing to say.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -19,7 +19,7 @@ use keyhost_config::outline::{Outline, OwnMethod};
 use keyhost_config::paths::canonical;
 use keyhost_config::target::TargetName;
 use keyhost_config::terragrunt::encryption_method;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Advice, Message, advice, command, message};
 
 use super::{gitignore, own_config};
 use crate::cli::{Global, Guards};
@@ -70,9 +70,9 @@ pub(crate) fn install_all(
     global: &Global,
     used_config: Option<&Path>,
     guards: &Guards,
-) -> anyhow::Result<String> {
+) -> anyhow::Result<Advice> {
     if guards.no_guard {
-        return Ok(String::new());
+        return Ok(Advice::default());
     }
 
     let own = own_config(global);
@@ -98,7 +98,7 @@ pub(crate) fn install_all(
     }
 
     let modules = Vec::from_iter(coverage.modules.keys().cloned());
-    let mut report = String::new();
+    let mut report = Advice::default();
     for module in &modules {
         if guard::can_install(module) && own_method(module).is_none() {
             report += &install(module)?;
@@ -183,7 +183,8 @@ pub(crate) fn describe(global: &Global, found: &[Unguarded], modules: &[PathBuf]
         messages.push(message!(
             "no guard stops tofu and Terraform from writing an unencrypted state in {}",
             names.join(", "),
-            help = "run `keyhost init`, and commit the guards"
+            help = "run `{}`, and commit the guards",
+            command!("init")
         ));
     }
 
@@ -202,36 +203,40 @@ pub(crate) fn fail_with(problems: Vec<Message>) -> anyhow::Result<()> {
 
 /// The steps for the modules below `directory` that encrypt their states without keyhost. Those for
 /// `directory` itself come from [`super::next_steps`].
-fn report_encrypted(directory: &Path, modules: &[PathBuf]) -> String {
-    let mut commands = String::new();
+fn report_encrypted(directory: &Path, modules: &[PathBuf]) -> Advice {
+    let mut commands = Advice::default();
     for module in modules.iter().filter(|module| *module != directory) {
         let outline = Outline::read(module, &Inputs::default());
         if !uses_keyhost(&outline)
             && let Some(method) = guard::own_method(&outline)
         {
             let module = files::in_shell(module.strip_prefix(".").unwrap_or(module));
-            commands += &format!("  keyhost rekey --migrate-from {method} {module}\n");
+            commands += &advice!("  {}\n", command!("rekey --migrate-from {method} {module}"));
         }
     }
     if commands.is_empty() {
         return commands;
     }
 
-    format!(
+    advice!(
         "
 A module with its own `encryption` block gets no guard. To move its states to keyhost, run once:
-{commands}Then delete each block, and write the guards:
-  keyhost init
 "
-    )
+    ) + commands
+        + advice!(
+            "Then delete each block, and write the guards:
+  {}
+",
+            command!("init")
+        )
 }
 
 /// The steps for encryption settings that Terragrunt generates, or that only read remote states.
 /// [`super::next_steps`] does not cover these, so `directory` itself is included.
-fn report_other_settings(directory: &Path, modules: &[PathBuf]) -> String {
+fn report_other_settings(directory: &Path, modules: &[PathBuf]) -> Advice {
     let below = modules.iter().filter(|module| *module != directory);
 
-    let mut commands = String::new();
+    let mut commands = Advice::default();
     let mut readers = String::new();
     for module in below
         .map(|module| module.strip_prefix(".").unwrap_or(module))
@@ -245,7 +250,7 @@ fn report_other_settings(directory: &Path, modules: &[PathBuf]) -> String {
 
         if let Some(method) = encryption_method(&canonical(module)) {
             let module = files::in_shell(module);
-            commands += &format!("  keyhost rekey --migrate-from {method} {module}\n");
+            commands += &advice!("  {}\n", command!("rekey --migrate-from {method} {module}"));
         }
         let has_own_reader = outline.targets.iter().any(|(name, methods)| {
             matches!(name, TargetName::Remote(_))
@@ -262,16 +267,17 @@ fn report_other_settings(directory: &Path, modules: &[PathBuf]) -> String {
         }
     }
     if commands.is_empty() {
-        return readers;
+        return readers.into();
     }
 
-    format!(
+    advice!(
         "{readers}
 Terragrunt encrypts some states itself. To move them to keyhost, run once:
-{commands}Where `encryption` evaluates to null, migrate from `unencrypted` instead.
-Then delete `encryption` from each `remote_state` block.
 "
-    )
+    ) + commands
+        + "Where `encryption` evaluates to null, migrate from `unencrypted` instead.
+" + "Then delete `encryption` from each `remote_state` block.
+"
 }
 
 /// Lets Git add the guards that a pattern ignores. The exception goes into the `.gitignore` beside

@@ -4,19 +4,20 @@ use std::path::{Path, PathBuf};
 
 use keyhost::tofu::Migration;
 use keyhost_config::lookup::relative;
+use keyhost_secrets::message::{Advice, Command};
 
 use super::gitignore::report_ignored;
 use crate::cli::Global;
 use crate::{files, modules, stderr};
 
 /// Lists the known locations of the modules in and below `directory`. Adds that to `report`.
-pub(crate) fn update(global: &Global, directory: &Path, report: &mut String) -> anyhow::Result<()> {
+pub(crate) fn update(global: &Global, directory: &Path, report: &mut Advice) -> anyhow::Result<()> {
     let mut inventory = modules::inventory(global, global.tofu_encryption()?, Migration::None)?;
     let known = inventory.list_known_states(directory)?;
 
     for list in known.changed.iter().map(|path| written(path)) {
         // A new key file comes with its list.
-        if !report.contains(&list) {
+        if !report.to_string().contains(&list) {
             *report += &list;
         }
     }

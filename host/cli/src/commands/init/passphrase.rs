@@ -10,13 +10,13 @@ use keyhost::defaults;
 use keyhost::unit::{is_listed_by_git, nested_configs};
 use keyhost_config::paths::canonical;
 use keyhost_secrets::crypto::random;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{command, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::{env_path, file};
 use zeroize::Zeroizing;
 
 use super::gitignore;
-use crate::advice::Advice;
+use crate::advice::CommandContext;
 use crate::files;
 
 /// The name of the passphrase file.
@@ -70,7 +70,7 @@ pub(super) fn variable_name(config: &Path) -> String {
 }
 
 /// Generates a passphrase file beside the configuration, and returns a report.
-pub(super) fn create(config: &Path, advice: &Advice) -> anyhow::Result<String> {
+pub(super) fn create(config: &Path, advice: &CommandContext) -> anyhow::Result<String> {
     let secret = config.with_file_name(FILE);
     // Never reuse an existing file: it may have come with the module, in which case it is not
     // secret.
@@ -80,7 +80,7 @@ pub(super) fn create(config: &Path, advice: &Advice) -> anyhow::Result<String> {
             "{} already exists, and states may be encrypted with it",
             files::shown(&secret),
             help = "to keep using it, run `{}`; if it came with the repository, it is not secret, so move it away",
-            advice.command(&format!("keyhost init -- cat {FILE}"))
+            advice.command(&command!("init -- cat {FILE}"))
         )
     );
 

@@ -14,7 +14,7 @@ use keyhost_config::components::{ComponentConfig, ComponentSource, Signer, store
 use keyhost_config::lookup;
 use keyhost_oci::{Artifact, Credentials, ErrorKind, GrantPlan, Policy, Reference, Store};
 use keyhost_policy::limits::Limit;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{advice, command, message};
 
 use super::{Described, Staged, download_bar};
 use crate::cli::Global;
@@ -179,23 +179,27 @@ fn suggest_pin(
     kms: Option<&Upgrade>,
 ) {
     if kms.is_some_and(|kms| kms.needs_edit) {
-        stderr::help(&format!(
-            "adapt the key_provider \"{name}\" blocks to the new release, then run `keyhost pin {name}`"
+        stderr::help(&advice!(
+            "adapt the key_provider \"{name}\" blocks to the new release, then run `{}`",
+            command!("pin {name}")
         ));
     } else if kms.is_some_and(|kms| kms.needs_pin) {
-        stderr::help(&format!(
-            "keyhost sends no changed request until you run `keyhost pin {name}` and review the grant"
+        stderr::help(&advice!(
+            "keyhost sends no changed request until you run `{}` and review the grant",
+            command!("pin {name}")
         ));
     } else if component.contents.interface.is_kms()
         && previous.is_none_or(|previous| previous.kms_grants.is_empty())
     {
         let help = if target.has_key_provider(name) {
-            format!(
-                "run `keyhost pin {name}` to grant the KMS requests of the key_provider \"{name}\" blocks"
+            advice!(
+                "run `{}` to grant the KMS requests of the key_provider \"{name}\" blocks",
+                command!("pin {name}")
             )
         } else {
-            format!(
-                "once a key_provider \"{name}\" block names your key, run `keyhost pin {name}` to grant its KMS requests"
+            advice!(
+                "once a key_provider \"{name}\" block names your key, run `{}` to grant its KMS requests",
+                command!("pin {name}")
             )
         };
         stderr::help(&help);

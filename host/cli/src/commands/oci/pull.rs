@@ -8,7 +8,7 @@ use keyhost_config::components::{ComponentConfig, store_directory};
 use keyhost_config::source::ConfigError;
 use keyhost_oci::{Credentials, ErrorKind, Policy, Store};
 use keyhost_policy::limits::Limit;
-use keyhost_secrets::message::{Explain, message};
+use keyhost_secrets::message::{Explain, command, message};
 use keyhost_secrets::shown_text;
 
 use super::download_bar;
@@ -23,7 +23,8 @@ pub(super) fn run(global: &Global, command: &Pull) -> anyhow::Result<()> {
     if command.components.iter().any(|name| name.contains('/')) {
         let message = message!(
             "`pull` takes the types of configured components",
-            help = "use `keyhost add` for a new reference"
+            help = "use `{}` for a new reference",
+            command!("add")
         );
         return Err(UsageError::new(message).into());
     }
@@ -73,7 +74,8 @@ fn pull_nested(global: &Global, path: &Path) -> anyhow::Result<bool> {
             stderr::warning(&message!(
                 "skipped the components of {directory}",
                 cause = explain(error),
-                help = "correct this in the directory {directory}, then run `keyhost pull` again"
+                help = "correct this in the directory {directory}, then run `{}` again",
+                command!("pull")
             ));
         })
 }

@@ -156,7 +156,7 @@ fn check_encryption(
         stderr::is_interactive() && stderr::confirm(&question)?,
         message!(
             "you could not decrypt the result, and it would be the only copy",
-            cause = Message::parse(&reason).without_help(),
+            cause = reason.without_help(),
             help = "write another file with --output, and keep this one until someone has decrypted that"
         )
     );

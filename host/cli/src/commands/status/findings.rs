@@ -1,7 +1,7 @@
 //! Collects the advice with which `keyhost status` ends, and decides whether it fails.
 //!
 //! Problems of the states fail it only with `--check`, or in a *recovery drill*, which tests that
-//! `--recovery-identity` decrypts every state. An [`Advice`] completes a suggested command with the
+//! `--recovery-identity` decrypts every state. An [`CommandContext`] completes a suggested command with the
 //! options that select a state's key.
 //!
 //! Much of the advice concerns a team's *key file*, which holds the team's secret in *generations*.
@@ -17,9 +17,9 @@ use keyhost::tofu;
 use keyhost::tofu::diagnosis::Finding;
 use keyhost::tofu::guard::Unguarded;
 use keyhost::tofu::leftovers::Leftovers;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Advice, Message, advice, command, message};
 
-use crate::advice::{self, Advice};
+use crate::advice::{self, CommandContext};
 use crate::cli::{Global, Status};
 use crate::commands::init::guard;
 use crate::key_versions::KeyVersions;
@@ -39,10 +39,10 @@ pub(super) struct Findings {
     exposed: BTreeMap<String, Message>,
 
     /// The key files that accept earlier generations, each with its advice.
-    unretired: BTreeMap<String, Advice>,
+    unretired: BTreeMap<String, CommandContext>,
     /// The advice for the key files beside which a fallback accepts data from outside the team, by
     /// their `team retire` command, so that each command is suggested once.
-    with_forgeable_fallback: BTreeMap<String, Advice>,
+    with_forgeable_fallback: BTreeMap<String, CommandContext>,
     /// Whether a module without a team key has an `encryption` block that accepts too much.
     has_stale_block: bool,
 
@@ -61,7 +61,12 @@ pub(super) struct Findings {
 
 impl Findings {
     /// `advice` is for the state's key file.
-    pub(super) fn add(&mut self, place: &Place<'_>, status: &tofu::Status, advice: &Advice) {
+    pub(super) fn add(
+        &mut self,
+        place: &Place<'_>,
+        status: &tofu::Status,
+        advice: &CommandContext,
+    ) {
         self.modules.push(place.directory.to_owned());
         self.has_state |= status.exists;
         self.unguarded.extend(status.unguarded.clone());
@@ -77,7 +82,7 @@ impl Findings {
         if status.fallback_problems > 0 && !status.has_configured_team {
             self.has_stale_block = true;
         } else if status.fallback_problems > 0 {
-            let retire = advice.command("keyhost team retire");
+            let retire = advice.command(&command!("team retire"));
             self.with_forgeable_fallback.insert(retire, advice.clone());
         }
 
@@ -99,7 +104,7 @@ impl Findings {
     pub(super) fn add_exposure(
         &mut self,
         status: &tofu::Status,
-        advice: &Advice,
+        advice: &CommandContext,
     ) -> anyhow::Result<()> {
         let Some(team) = &status.team else {
             return Ok(());
@@ -113,10 +118,11 @@ impl Findings {
 
         self.exposed.entry(team.file.clone()).or_insert_with(|| {
             let file = files::in_shell(team.file.as_ref());
-            message.help(format!(
-                "run `{}` and commit the file, then `keyhost rekey --key-file {file}` and `{}`",
-                advice.script_line("keyhost team rotate"),
-                advice.script_line("keyhost team retire")
+            message.help(advice!(
+                "run `{}` and commit the file, then `{}` and `{}`",
+                advice.script_line(&command!("team rotate")),
+                command!("rekey --key-file {file}"),
+                advice.script_line(&command!("team retire"))
             ))
         });
         Ok(())
@@ -167,7 +173,7 @@ impl Findings {
         Ok(())
     }
 
-    /// Roughly how many commands the closing messages suggest. [`Advice::among_commands`] asks only
+    /// Roughly how many commands the closing messages suggest. [`CommandContext::among_commands`] asks only
     /// whether there are several, because each must then leave the shell in its directory for the
     /// next.
     fn command_count(&self) -> usize {
@@ -182,7 +188,7 @@ impl Findings {
     fn print_notes(&self) {
         for (file, advice) in &self.unretired {
             let advice = advice.clone().among_commands(self.command_count());
-            let retire = advice.command("keyhost team retire");
+            let retire = advice.command(&command!("team retire"));
             stderr::note(&format!(
                 "note: {file} still accepts earlier generations, which former members can forge; once every state is current, run `{retire}` for it"
             ));
@@ -207,7 +213,8 @@ impl Findings {
             let states = modules::count(self.outdated.count);
             return Some(message!(
                 "the recovery identity does not decrypt {states}",
-                help = "check the identity; after a change to the `recovery` block, run `keyhost rekey`"
+                help = "check the identity; after a change to the `recovery` block, run `{}`",
+                command!("rekey")
             ));
         }
 
@@ -219,7 +226,8 @@ impl Findings {
             return Some(message!(
                 "found {} without the current generation",
                 modules::count(self.without_current_generation),
-                help = "update your checkout; if it is current, have a member run `keyhost status --check`, and follow its advice"
+                help = "update your checkout; if it is current, have a member run `{}`, and follow its advice",
+                command!("status --check")
             ));
         }
 
@@ -253,7 +261,7 @@ impl Findings {
             message!("a fallback or an `encryption` block accepts data from outside the team");
         for advice in self.with_forgeable_fallback.values() {
             let advice = advice.clone().among_commands(self.command_count());
-            let retire = advice.command("keyhost team retire --remove-fallbacks");
+            let retire = advice.command(&command!("team retire --remove-fallbacks"));
             message = message.help(format!(
                 "if the fallback is in keyhost's configuration, run `{retire}`; delete or regenerate any `encryption` block that is named above"
             ));
@@ -269,14 +277,14 @@ struct OutdatedStates {
     count: usize,
     /// The advice for each one with a retired generation. A former member could have forged it, so
     /// the user must review it first.
-    retired: Vec<String>,
+    retired: Vec<Advice>,
     /// How many have no other problem than that this user cannot decrypt them. They may match the
     /// configuration.
     undecryptable: usize,
     has_unencrypted: bool,
     /// Other advice, if a `rekey` would fail, or could give one of the states another environment's
     /// key.
-    instead_of_rekey: Option<String>,
+    instead_of_rekey: Option<Advice>,
 }
 
 impl OutdatedStates {
@@ -315,13 +323,13 @@ impl OutdatedStates {
         message
     }
 
-    fn advice_for_unretired(&self) -> String {
+    fn advice_for_unretired(&self) -> Advice {
         if let Some(advice) = &self.instead_of_rekey {
             return advice.clone();
         }
         // This user cannot rekey a state without decrypting it.
         if self.count == self.undecryptable + self.retired.len() {
-            return "see the problem that is listed for each state".to_owned();
+            return "see the problem that is listed for each state".into();
         }
 
         let options = if self.has_unencrypted {
@@ -329,8 +337,9 @@ impl OutdatedStates {
         } else {
             ""
         };
-        format!(
-            "if the configuration is current and you can decrypt the states, run `keyhost rekey{options}`"
+        advice!(
+            "if the configuration is current and you can decrypt the states, run `{}`",
+            command!("rekey{options}")
         )
     }
 }

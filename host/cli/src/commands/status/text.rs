@@ -12,10 +12,10 @@ use keyhost::TeamError;
 use keyhost::team::{Access, AccessReport, Retirement, Selector, Step};
 use keyhost::tofu::Status;
 use keyhost_config::lookup::relative;
-use keyhost_secrets::message::{Explain, Message, shell_word};
+use keyhost_secrets::message::{Explain, Message, command, shell_word};
 use keyhost_secrets::shown_text;
 
-use crate::advice::{self, Advice};
+use crate::advice::{self, CommandContext};
 use crate::cli::{self, Global};
 use crate::color::Color;
 use crate::files;
@@ -76,7 +76,7 @@ impl SharedKeys {
 
         let advice = place.advice();
         for problem in &status.problems {
-            let problem = advice.complete_help(&Message::parse(problem));
+            let problem = advice.complete_help(problem);
             text += &format_row("problem", &problem.to_string());
         }
         text
@@ -119,13 +119,11 @@ pub(super) fn drop_retired_advice(status: &mut Status) {
 
     let general = TeamError::Retired(team.generation).explain();
     for problem in &mut status.problems {
-        let message = Message::parse(problem);
-        let mut advice = message.advice().to_vec();
+        let mut advice = problem.advice().to_vec();
         advice.retain(|line| !general.advice().contains(line));
         *problem = advice
             .iter()
-            .fold(message.without_help(), Message::help)
-            .to_string();
+            .fold(problem.clone().without_help(), Message::help);
     }
 }
 
@@ -283,11 +281,11 @@ pub(super) fn describe_access(
 }
 
 /// A step as a line of a shell script. `named` has the directories to pass to `team retire`.
-fn step_line(step: &Step, rekey: &Advice, named: &[PathBuf]) -> String {
+fn step_line(step: &Step, rekey: &CommandContext, named: &[PathBuf]) -> String {
     let team = |selector: &Selector, arguments: String| {
         advice::current()
             .for_key_file(selector)
-            .script_line(&format!("keyhost team{arguments}"))
+            .script_line(&command!("team{arguments}"))
     };
 
     match step {
@@ -299,12 +297,12 @@ fn step_line(step: &Step, rekey: &Advice, named: &[PathBuf]) -> String {
         }
         Step::RekeyFile(file) => {
             let file = files::in_shell(&relative(file));
-            rekey.command(&format!("keyhost rekey --key-file {file}"))
+            rekey.command(&command!("rekey --key-file {file}"))
         }
         Step::RekeyModule(directory, options) => {
             let options = words(options);
             let directory = files::in_shell(directory);
-            rekey.command(&format!("keyhost rekey{options} {directory}"))
+            rekey.command(&command!("rekey{options} {directory}"))
         }
     }
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Context, ensure};
 use keyhost_config::syntax::Syntax;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{command, message};
 
 use crate::files;
 
@@ -23,7 +23,8 @@ impl<'a> Editable<'a> {
             message!(
                 "keyhost cannot edit {}, because it is not an HCL file",
                 files::name(path),
-                help = "make the change by hand; `keyhost team init` creates the file of a `key_provider \"team\"` block"
+                help = "make the change by hand; `{}` creates the file of a `key_provider \"team\"` block",
+                command!("team init")
             )
         );
         Ok(())

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 use keyhost::team::{Cleanup, Retirement, TeamKey};
 use keyhost::tofu::Migration;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Advice, advice, command, message};
 
 use super::editable::Editable;
 use super::warn_and_list_changes;
@@ -53,7 +53,7 @@ pub(super) fn run(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> a
     for entry in entries {
         modules::note_skipped(&entry);
         let advice = shared_advice.clone().about(&entry.directory, None);
-        let complete = |line: &str| advice.complete(line);
+        let complete = |help: Advice| advice.complete(&help).into();
         retirement.examine(&mut inventory, entry, complete);
         modules::check_interrupt()?;
     }
@@ -124,8 +124,8 @@ fn examined_directories(
     Ok([vec![top], others].concat())
 }
 
-fn describe_retirement(cleanup: &Cleanup, config: &str) -> String {
-    let mut text = format!("removed the fallbacks from {config}\n");
+fn describe_retirement(cleanup: &Cleanup, config: &str) -> Advice {
+    let mut text = advice!("removed the fallbacks from {config}\n");
     if !cleanup.deleted.is_empty() {
         text += &format!(
             "removed {}, which old backups still need\n",
@@ -140,8 +140,9 @@ fn describe_retirement(cleanup: &Cleanup, config: &str) -> String {
         text += &format!("{file} no longer decides who can read: delete it\n");
     }
     for name in &cleanup.other_members {
-        text += &format!(
-            "{name} is a member, but not one of the old recipients; if that was a removal, run `keyhost team remove {name}`\n"
+        text += &advice!(
+            "{name} is a member, but not one of the old recipients; if that was a removal, run `{}`\n",
+            command!("team remove {name}")
         );
     }
     text

@@ -28,7 +28,7 @@ use keyhost_config::source::Source;
 use keyhost_config::syntax::Syntax;
 use keyhost_config::target::TargetName;
 use keyhost_config::template::quote;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Advice, advice, command, message};
 
 use super::arguments::members;
 use super::editable::Editable;
@@ -101,7 +101,7 @@ fn configure_directory(
     inherited: Option<&Path>,
     keys: &NewKeys,
     command: &TeamInit,
-) -> anyhow::Result<String> {
+) -> anyhow::Result<Advice> {
     // Outside Git, keyhost does not search parent directories, so nothing counts as inherited. The
     // user is still told of a configuration further up.
     let parent = inherited
@@ -121,8 +121,9 @@ fn configure_directory(
     protect(global, Some(own), &command.guards, &mut report)?;
     // `--migrate-from parent` can use only a parent that keyhost's search finds.
     if let Some(parent) = inherited.map(files::shown) {
-        report += &format!(
-            "\nIf states here already have the key of {parent}, run this once:\n  keyhost rekey --migrate-from parent\n"
+        report += &advice!(
+            "\nIf states here already have the key of {parent}, run this once:\n  {}\n",
+            command!("rekey --migrate-from parent")
         );
     }
     report += &next_steps(global, own, own)?;
@@ -135,23 +136,26 @@ fn create_configured(
     key: &TeamKey<'_>,
     keys: &NewKeys,
     command: &TeamInit,
-) -> anyhow::Result<String> {
+) -> anyhow::Result<Advice> {
     // A key `varies` if variables or the workspace choose its file, so each new environment lacks
     // one. Otherwise, states may already depend on a file that was lost.
     let may_be_lost = !key.path().exists() && !key.varies();
 
-    let mut report = create(key, keys)?;
+    let mut report = Advice::from(create(key, keys)?);
     let own = own_config(global);
     let used = own.exists().then_some(own.as_path());
     protect(global, used, &command.guards, &mut report)?;
     if may_be_lost {
-        report += "\nTo re-encrypt states whose key file is lost, pass a recovery key or the private key of a member of that file:\n  keyhost rekey --recovery-identity FILE\n";
+        report += advice!(
+            "\nTo re-encrypt states whose key file is lost, pass a recovery key or the private key of a member of that file:\n  {}\n",
+            command!("rekey --recovery-identity FILE")
+        );
     }
     Ok(report)
 }
 
 /// Adds a team key to a configuration that does not encrypt states yet.
-fn extend_config(global: &Global, path: &Path, keys: &NewKeys) -> anyhow::Result<String> {
+fn extend_config(global: &Global, path: &Path, keys: &NewKeys) -> anyhow::Result<Advice> {
     let file = Editable::read(path)?;
     let config = parse(global, path, &file.text)?;
     let name = files::shown(path);
@@ -159,8 +163,11 @@ fn extend_config(global: &Global, path: &Path, keys: &NewKeys) -> anyhow::Result
         !config.has_target(&TargetName::State),
         message!(
             "{name} already has a key",
-            help = "run `keyhost team convert`",
-            help = "if that key is unavailable, move {name} aside, repeat this command, and run `keyhost rekey --recovery-identity FILE`"
+            help = "run `{}`",
+            command!("team convert"),
+            help =
+                "if that key is unavailable, move {name} aside, repeat this command, and run `{}`",
+            command!("rekey --recovery-identity FILE")
         )
     );
 
@@ -171,7 +178,7 @@ fn extend_config(global: &Global, path: &Path, keys: &NewKeys) -> anyhow::Result
     Ok(report + &format!("added the team key to {name}: commit it\n") + &report_ignored(path))
 }
 
-fn write_config(global: &Global, path: &Path, keys: &NewKeys) -> anyhow::Result<String> {
+fn write_config(global: &Global, path: &Path, keys: &NewKeys) -> anyhow::Result<Advice> {
     Editable::check(path)?;
     // keyhost searches only for `keyhost.hcl`, so the user may have forgotten to name a JSON file.
     // Unless a configuration is named, `path` is always `keyhost.hcl`.
@@ -203,7 +210,9 @@ pub(super) fn convert(
         !TeamKey::is_configured(&providers),
         message!(
             "{name} already has a team key",
-            help = "to finish a conversion, run `keyhost rekey`, then `keyhost team retire --remove-fallbacks`"
+            help = "to finish a conversion, run `{}`, then `{}`",
+            command!("rekey"),
+            command!("team retire --remove-fallbacks")
         )
     );
     ensure!(
@@ -219,7 +228,8 @@ pub(super) fn convert(
     let fallback = setup.fallback.take().ok_or_else(|| {
         message!(
             "{name} does not encrypt states",
-            help = "run `keyhost team init`"
+            help = "run `{}`",
+            command!("team init")
         )
     })?;
     let mut dropped = Vec::new();
@@ -252,31 +262,35 @@ pub(super) fn convert(
     for note in consequences(&path) {
         report += &format!("{note}\n");
     }
-    report += "
+    report += advice!(
+        "
 Once that is merged, move the states to the team key:
-  keyhost rekey
+  {}
 Until you then remove the fallback, it still accepts states from outside the team:
-  keyhost team retire --remove-fallbacks
-";
+  {}
+",
+        command!("rekey"),
+        command!("team retire --remove-fallbacks")
+    );
     report += &passphrase_steps(&providers, &keys.members);
     // The suggested `rekey` must cover every state that this configuration encrypts.
     files::print(advice::current().covering(&path, None).complete(&report))
 }
 
 /// The steps that end the access of the old passphrases, which have become members.
-fn passphrase_steps(providers: &KeyProviders<'_>, members: &[NewMember]) -> String {
+fn passphrase_steps(providers: &KeyProviders<'_>, members: &[NewMember]) -> Advice {
     let passphrases = passphrases(providers, members);
     if passphrases.is_empty() {
-        return String::new();
+        return Advice::default();
     }
 
-    let mut steps = String::from(
+    let mut steps = Advice::from(
         "The old passphrase is a member, so whoever knows it can still decrypt. To end that:\n",
     );
     if passphrases.len() == members.len() {
-        steps += "  keyhost team add MEMBER\n";
+        steps += advice!("  {}\n", command!("team add MEMBER"));
     }
-    steps += &format!("  keyhost team remove {}\n", passphrases.join(" "));
+    steps += &advice!("  {}\n", command!("team remove {}", passphrases.join(" ")));
     steps + "That command prints the last steps: a commit, a second rekey and a retirement.\n"
 }
 
@@ -290,7 +304,7 @@ fn with_team_comment(config: &str) -> String {
 }
 
 /// Lists the root modules below `directory` that have their own `encryption` block.
-fn report_own_blocks(directory: &Path) -> String {
+fn report_own_blocks(directory: &Path) -> Advice {
     let modules = find_root_modules(directory).unwrap_or_else(|error| {
         stderr::warning(&message!(
             "cannot search for modules with their own `encryption` block",
@@ -299,16 +313,17 @@ fn report_own_blocks(directory: &Path) -> String {
         Vec::new()
     });
 
-    let mut report = String::new();
+    let mut report = Advice::default();
     for module in modules {
         if own_method(&Outline::read(&module, &Inputs::default())).is_some() {
             let short = module
                 .strip_prefix(".")
                 .ok()
                 .filter(|path| !path.as_os_str().is_empty());
-            report += &format!(
-                "the module in {} has its own `encryption` block: regenerate it with `keyhost init --print hcl`\n",
-                files::shown(short.unwrap_or(&module))
+            report += &advice!(
+                "the module in {} has its own `encryption` block: regenerate it with `{}`\n",
+                files::shown(short.unwrap_or(&module)),
+                command!("init --print hcl")
             );
         }
     }
@@ -336,15 +351,15 @@ fn parse(global: &Global, path: &Path, text: &str) -> anyhow::Result<Config> {
 }
 
 /// Creates the key file for a configuration that is about to be written to `path`.
-fn create_for(global: &Global, path: &Path, text: &str, keys: &NewKeys) -> anyhow::Result<String> {
+fn create_for(global: &Global, path: &Path, text: &str, keys: &NewKeys) -> anyhow::Result<Advice> {
     let config = parse(global, path, text)?;
     let providers = providers(global, &config);
     let key = TeamKey::find(&providers, None)?;
-    let report = create(&key, keys)?;
-    Ok(match key.missing_recovery_key() {
-        Some(advice) => format!("{report}{advice}\n"),
-        None => report,
-    })
+    let mut report = Advice::from(create(&key, keys)?);
+    if let Some(warning) = key.missing_recovery_key() {
+        report += warning.with_commands() + "\n";
+    }
+    Ok(report)
 }
 
 /// Creates the key file, or keeps an existing one with the same keys. Returns a report.

@@ -112,7 +112,7 @@ impl LegacyTokens<'_, '_> {
 
         let failed = |cause: Message| Error::Token {
             host: host.clone(),
-            problem: message!("migrated", cause = cause).to_string(),
+            problem: message!("migrated", cause = cause),
         };
         let associated_data = [PURPOSE, host.as_str().as_bytes()].concat();
         for key in keys.iter().filter(|key| key.len() == KEY_LENGTH) {

@@ -161,14 +161,14 @@ impl OpenResource {
                 help =
                     "if this is expected, raise `limits {{ deadline = … }}` in the component block"
             );
-            Err(Error::Lease(message.to_string()))
+            Err(Error::Lease(message))
         })
     }
 }
 
 fn no_thread(failure: &str, error: &io::Error) -> Error {
     let cause = format!("cannot start a thread: {error}");
-    Error::Lease(message!("{failure}", cause = cause).to_string())
+    Error::Lease(message!("{failure}", cause = cause))
 }
 
 /// Corrects a lease that asks to be renewed after it has ended.

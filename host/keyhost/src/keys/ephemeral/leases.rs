@@ -54,7 +54,7 @@ impl Leases {
                 "{user} requests a renewal every second",
                 help = "give it a longer lifetime"
             );
-            (self.report)(&Error::Lease(message.to_string()));
+            (self.report)(&Error::Lease(message));
         }
 
         Ok(self.keep(resource))

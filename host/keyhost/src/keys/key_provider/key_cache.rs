@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use keyhost_config::reference::Address;
-use keyhost_secrets::message::Message;
+use keyhost_secrets::message::{Explain, Message};
 use keyhost_secrets::sha256::Digest;
 use parking_lot::Mutex;
 
@@ -44,7 +44,7 @@ pub(crate) struct KeyCache {
     /// The providers for which this process, and not the agent, has generated a key.
     generated_here: Mutex<BTreeSet<Address>>,
     /// For each provider whose new keys this user cannot decrypt, the reason.
-    encrypt_only: Mutex<BTreeMap<Address, String>>,
+    encrypt_only: Mutex<BTreeMap<Address, Message>>,
 }
 
 impl KeyCache {
@@ -103,10 +103,10 @@ impl KeyCache {
     pub(super) fn mark_encrypt_only(&self, address: &Address, cause: &Error) {
         self.encrypt_only
             .lock()
-            .insert(address.clone(), cause.to_string());
+            .insert(address.clone(), cause.explain());
     }
 
-    pub(super) fn encrypt_only(&self, address: &Address) -> Option<String> {
+    pub(super) fn encrypt_only(&self, address: &Address) -> Option<Message> {
         self.encrypt_only.lock().get(address).cloned()
     }
 }

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use keyhost_policy::limits::{Limit, LimitExceeded, Limits};
 use keyhost_secrets::crypto::kdf::MINIMUM_ITERATIONS;
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Explain, Message, advice, command, message};
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
@@ -47,7 +48,7 @@ impl Purpose {
 }
 
 /// Why metadata cannot be used.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 #[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum MetadataError {
@@ -99,7 +100,8 @@ impl Explain for MetadataError {
                 cause = format!(
                     "the stored metadata specifies {iterations} iterations, but the minimum is {MINIMUM_ITERATIONS}"
                 ),
-                help = "if you trust the file, re-encrypt it with `keyhost state rotate`"
+                help = "if you trust the file, re-encrypt it with `{}`",
+                command!("state rotate")
             ),
             Self::ReusedSalt => {
                 message!(
@@ -112,7 +114,8 @@ impl Explain for MetadataError {
             Self::Weak(weakness) => message!(
                 "`keyhost exec` refuses to share a weak key",
                 cause = weakness.to_string(),
-                help = "if you trust the file, re-encrypt it with `keyhost state rotate`"
+                help = "if you trust the file, re-encrypt it with `{}`",
+                command!("state rotate")
             ),
         }
     }
@@ -128,11 +131,14 @@ fn describe_found(wanted: &str, found: &[String]) -> Message {
 
     let is_team = |key: &str| key.starts_with("key_provider.team.");
     let help = if !is_team(wanted) && found.iter().any(|key| is_team(key)) {
-        "the data has a team key; if this configuration should too, update your checkout, or repeat a `keyhost team convert` that was never committed"
+        advice!(
+            "the data has a team key; if this configuration should too, update your checkout, or repeat a `{}` that was never committed",
+            command!("team convert")
+        )
     } else {
-        "add that key provider's method as a fallback or, after a rename, set encrypted_metadata_alias"
+        "add that key provider's method as a fallback or, after a rename, set encrypted_metadata_alias".into()
     };
-    message!("found only {}", listed(found), help = "{help}")
+    message!("found only {}", listed(found), help = help)
 }
 
 /// Joins sanitized metadata keys for a message. A long list is truncated.

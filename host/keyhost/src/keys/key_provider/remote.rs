@@ -1,6 +1,7 @@
 //! Requests keys from the agent, a separate process that holds the secrets.
 
 use keyhost_config::reference::Address;
+use keyhost_secrets::message::Message;
 
 use super::metadata::StoredMetadata;
 use super::output::{DecryptionKey, Output};
@@ -21,8 +22,7 @@ pub(crate) trait RemoteKeys: Send + Sync {
 
     fn skipped_recipients(&self, address: &Address) -> Result<Option<Vec<String>>>;
 
-    /// The text of `KeyProviders::odd_passphrase`, which is empty if there is none.
-    fn odd_passphrase(&self, address: &Address) -> Result<Option<String>>;
+    fn odd_passphrase(&self, address: &Address) -> Result<Option<Option<Message>>>;
 
     /// Like `stored_key`, but fails unless the key is strong enough to protect new data too.
     fn lasting_key(

@@ -306,7 +306,9 @@ impl<'a> ProviderBlocks<'a> {
         })?;
 
         for warning in inner.warnings() {
-            self.components.log.warn(&address.to_string(), &warning);
+            self.components
+                .log
+                .warn(&address.to_string(), &warning.into());
         }
 
         Ok(Arc::new(NativeProvider {

@@ -12,6 +12,7 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use keyhost_config::method::ExternalMethod;
+use keyhost_secrets::message::{Explain, Message};
 use keyhost_secrets::secret::Secret;
 use serde::Deserialize;
 use zeroize::Zeroizing;
@@ -42,7 +43,7 @@ pub(super) fn seal(
     plaintext: &Secret,
     new_key: &NewKey,
     external: &ExternalMethod,
-) -> Result<Option<Vec<u8>>, String> {
+) -> Result<Option<Vec<u8>>, Message> {
     if new_key.key.is_some() != new_key.decryption_key.is_some() {
         return Ok(None);
     }
@@ -72,7 +73,7 @@ pub(super) fn run(
     command: &[String],
     key: Option<&Secret>,
     payload: &[u8],
-) -> Result<Secret, String> {
+) -> Result<Secret, Message> {
     run_with_timeout(TIMEOUT, command, key, payload)
 }
 
@@ -87,7 +88,7 @@ fn run_with_timeout(
     words: &[String],
     key: Option<&Secret>,
     payload: &[u8],
-) -> Result<Secret, String> {
+) -> Result<Secret, Message> {
     let maximum = MAXIMUM_EXPANSION
         .saturating_mul(payload.len())
         .saturating_add(BASE_RESPONSE_SIZE)
@@ -102,7 +103,7 @@ fn run_with_timeout(
             timeout,
             maximum,
         )
-        .map_err(|error| error.to_string())
+        .map_err(|error| error.explain())
 }
 
 #[derive(Deserialize)]

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use keyhost_config::target::TargetName;
 use keyhost_secrets::crypto::random;
+use keyhost_secrets::message::Explain;
 use keyhost_secrets::secret::Secret;
 use keyhost_storage::{KEY_LENGTH, SealedStorage, Storage, StorageError};
 use zeroize::Zeroizing;
@@ -142,8 +143,8 @@ fn seal(encryption: &StateEncryption<'_>, key: &Secret) -> Result<Vec<u8>> {
     Ok(bytes)
 }
 
-fn failed(reason: impl ToString) -> StorageError {
-    StorageError::Failed(BUCKET.to_owned(), reason.to_string())
+fn failed(reason: impl Explain) -> StorageError {
+    StorageError::Failed(BUCKET.to_owned(), reason.explain())
 }
 
 #[cfg(test)]

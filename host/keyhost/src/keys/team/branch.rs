@@ -33,7 +33,7 @@ use keyhost_config::lookup::{self, outside_caches, relative};
 use keyhost_config::paths::canonical;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::{Explain, Message, message, shell_word};
+use keyhost_secrets::message::{Explain, Message, command, message, shell_word};
 use keyhost_secrets::shown_text;
 use parking_lot::Mutex;
 use tempfile::NamedTempFile;
@@ -377,8 +377,8 @@ impl OwnKeyFile {
             current.number,
             self.team.block.name(),
             cause = "former members can decrypt what this checkout encrypts",
-            help = "take the newer generation from keyhost's copy with `keyhost team merge {}`",
-            copy.word()
+            help = "take the newer generation from keyhost's copy with `{}`",
+            command!("team merge {}", copy.word())
         );
         Err(for_key(refusal, self.team.block.key_option()))
     }

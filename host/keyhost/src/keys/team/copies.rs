@@ -10,7 +10,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use keyhost_config::lookup::relative;
-use keyhost_secrets::message::shell_word;
+use keyhost_secrets::message::{Advice, advice, command, shell_word};
 use keyhost_secrets::{env_path, shown_text};
 
 use super::Team;
@@ -110,14 +110,14 @@ impl KeptCopy {
 }
 
 /// How to get a generation that the key file lacks back from a copy, if one has it.
-pub(super) fn restore_advice(team: &Team, generation: &GenerationRef) -> Option<String> {
+pub(super) fn restore_advice(team: &Team, generation: &GenerationRef) -> Option<Advice> {
     let copy = KeptCopy::with(generation)?;
     if copy.contents.is_related_to(&team.file.contents) {
-        let advice = format!(
-            "if that generation was never committed, restore it with `keyhost team merge {}`",
-            copy.word()
+        let advice = advice!(
+            "if that generation was never committed, restore it with `{}`",
+            command!("team merge {}", copy.word())
         );
-        return Some(with_key_option(&advice, team.block.key_option()));
+        return Some(with_key_option(advice, team.block.key_option()));
     }
 
     // If the other key file is intact, the data just belongs to another team.
@@ -127,13 +127,13 @@ pub(super) fn restore_advice(team: &Team, generation: &GenerationRef) -> Option<
 
     let name = shown_text::path(&relative(&copy.original));
     if directory_for(&copy.original) == directory_for(&team.block.path) {
-        Some(format!(
+        Some(advice!(
             "an earlier {name} had that generation; if you replaced it on purpose, rekey with --recovery-identity; to go back to it, run `{}`",
             copy.restore_command(&team.block.path)
         ))
     } else {
         // Other states may need this key file, so it must not be replaced.
-        Some(format!(
+        Some(advice!(
             "an earlier {name} had that generation; check out the branch that has it, or restore it from {} together with its keyhost.hcl",
             copy.word()
         ))

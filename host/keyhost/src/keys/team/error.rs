@@ -4,8 +4,8 @@ use std::path::Path;
 use std::{env, io};
 
 use keyhost_config::reference::Address;
-use keyhost_secrets::message::{Explain, Message, message};
-use keyhost_secrets::terminal;
+use keyhost_secrets::message::{Advice, Explain, Message, Need, advice, command, message};
+use serde::{Deserialize, Serialize};
 
 use super::copies::KeptCopy;
 use crate::error::Blame;
@@ -19,7 +19,7 @@ pub(crate) const EXEMPT_FROM_FILTER: &str = "if a Git filter such as git-crypt s
 const IDENTITY_FILE: &str = "KEYHOST_AGE_IDENTITY_FILE";
 
 /// A team key cannot be used or changed. Its strings are already sanitized for display.
-#[derive(Clone, Debug, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error, Serialize, Deserialize)]
 #[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum TeamError {
@@ -27,24 +27,28 @@ pub enum TeamError {
     Missing(String),
     /// The key file cannot be read or written.
     #[non_exhaustive]
+    #[serde(skip)]
     Io {
         /// The operation that failed: `read` or `write`.
+        #[serde(skip)]
         action: &'static str,
         /// The file.
         file: String,
         /// The operating system's error.
         cause: String,
-        #[doc(hidden)]
-        advice: Vec<String>,
+        /// What the user can do about it.
+        advice: Vec<Advice>,
     },
     /// The key file cannot be parsed.
     #[non_exhaustive]
+    #[serde(skip)]
     Malformed {
         /// The file.
         place: String,
         /// What is wrong, and on which line.
         cause: String,
-        #[doc(hidden)]
+        /// What to do, if restoring the file from Git does not help.
+        #[serde(skip)]
         advice: Option<&'static str>,
     },
     /// The key file has Git's conflict markers.
@@ -57,22 +61,16 @@ pub enum TeamError {
         /// The key file.
         file: String,
         /// Why each attempt to unlock the file failed.
-        reasons: Vec<String>,
+        reasons: Vec<Message>,
         /// The members' names, which are not authenticated.
         members: String,
         /// Whether the user is known to have a member's key, which could not be used.
         is_member: bool,
         /// Whether one of the user's private keys could not be tried.
-        #[doc(hidden)]
         has_unusable_key: bool,
-        /// The messages of `reasons`.
-        #[doc(hidden)]
-        causes: Vec<Message>,
         /// Whether only remote states use the file.
-        #[doc(hidden)]
         is_foreign: bool,
         /// The block, if `team` commands need `--key` for it.
-        #[doc(hidden)]
         key: Option<Box<Address>>,
     },
     /// Data is from a generation that is newer than the file.
@@ -84,10 +82,9 @@ pub enum TeamError {
         number: u32,
         /// The file's current generation.
         current: u32,
-        #[doc(hidden)]
-        advice: Option<String>,
+        /// Where else the generation may be found.
+        advice: Option<Advice>,
         /// Whether a parent directory's key file has the generation.
-        #[doc(hidden)]
         is_of_parent: bool,
     },
     /// Data is from a generation that the file does not list, such as one from another Git branch
@@ -98,10 +95,9 @@ pub enum TeamError {
         file: String,
         /// The data's generation.
         number: u32,
-        #[doc(hidden)]
-        advice: Option<String>,
+        /// Where else the generation may be found.
+        advice: Option<Advice>,
         /// Whether a parent directory's key file has the generation.
-        #[doc(hidden)]
         is_of_parent: bool,
     },
     /// Data is from a retired generation.
@@ -123,13 +119,10 @@ pub enum TeamError {
         key: String,
     },
     /// A change to the key file breaks a rule.
-    #[doc(hidden)]
     Rule(Message),
     /// A problem with the file of a block for which `team` commands need `--key`.
-    #[doc(hidden)]
     OfOtherKey(Address, Box<Self>),
     /// A key file that only remote states use does not exist.
-    #[doc(hidden)]
     MissingForeign(String),
 }
 
@@ -154,7 +147,8 @@ impl Explain for TeamError {
                 .help(advice.unwrap_or(RESTORE)),
             Self::Conflict(file) => message!(
                 "{file} has an unresolved merge conflict",
-                help = "run `keyhost team merge`"
+                help = "run `{}`",
+                command!("team merge")
             ),
             Self::Modified(file) => message!(
                 "{file} is damaged or was edited by hand",
@@ -162,7 +156,7 @@ impl Explain for TeamError {
             ),
             Self::Locked {
                 file,
-                causes,
+                reasons,
                 members,
                 is_member,
                 has_unusable_key,
@@ -173,7 +167,7 @@ impl Explain for TeamError {
                 locked(
                     file,
                     members,
-                    causes,
+                    reasons,
                     *is_member || *has_unusable_key,
                     *is_foreign,
                 ),
@@ -218,7 +212,8 @@ impl Explain for TeamError {
             ),
             Self::UnlistedReader(reader) => message!(
                 "{reader} can read it, but is not in the key file",
-                help = "update your checkout; if that key was added on a branch that is not merged, run `keyhost team rotate`"
+                help = "update your checkout; if that key was added on a branch that is not merged, run `{}`",
+                command!("team rotate")
             ),
             Self::NotRekeyed(address) => message!(
                 "{address} can protect only states and plans",
@@ -227,7 +222,8 @@ impl Explain for TeamError {
             ),
             Self::RecoveryBlock { file, key } => message!(
                 "the `recovery` block lists {key}, which is not in {file}",
-                help = "add it with `keyhost team add --recovery`, or remove it from the block"
+                help = "add it with `{}`, or remove it from the block",
+                command!("team add --recovery")
             ),
             Self::Rule(message) => message.clone(),
             Self::OfOtherKey(key, error) => for_key(error.explain(), Some(key)),
@@ -254,12 +250,12 @@ impl TeamError {
             | Self::UnlistedReader(_)
             | Self::RecoveryBlock { .. } => true,
             Self::Locked {
-                causes,
+                reasons,
                 is_member,
                 has_unusable_key,
                 is_foreign,
                 ..
-            } => !is_foreign && is_outsider(causes, *is_member || *has_unusable_key),
+            } => !is_foreign && is_outsider(reasons, *is_member || *has_unusable_key),
             Self::NewerGeneration { advice, .. } | Self::UnknownGeneration { advice, .. } => {
                 advice.is_some()
             }
@@ -293,19 +289,15 @@ pub(super) fn for_key(message: Message, key: Option<&Address>) -> Message {
     message.map_advice(|line| with_key_option(line, key))
 }
 
-/// Adds `--key` to each `team` command in backquotes.
-pub(super) fn with_key_option(advice: &str, key: Option<&Address>) -> String {
-    let parts: Vec<String> = advice
-        .split('`')
-        .map(|part| match key {
-            Some(key) if part.starts_with("keyhost team ") => format!("{part} --key {key}"),
-            _ => part.to_owned(),
-        })
-        .collect();
-    parts.join("`")
+/// Adds `--key` to each `team` command.
+pub(super) fn with_key_option(advice: Advice, key: Option<&Address>) -> Advice {
+    advice.map_commands(|command| match key {
+        Some(key) if command.name() == "team" => command.with_arguments(&format!("--key {key}")),
+        _ => command,
+    })
 }
 
-fn with_advice(message: Message, advice: &[String]) -> Message {
+fn with_advice(message: Message, advice: &[Advice]) -> Message {
     advice.iter().fold(message, Message::help)
 }
 
@@ -320,7 +312,9 @@ fn with_update(message: Message, is_of_parent: bool) -> Message {
 fn missing(file: &str) -> Message {
     let message = message!(
         "the team key file {file} does not exist",
-        help = "restore it from Git; if it is lost, run `keyhost team init`, then `keyhost rekey --recovery-identity` with a recovery key or a member's private key"
+        help = "restore it from Git; if it is lost, run `{}`, then `{}` with a recovery key or a member's private key",
+        command!("team init"),
+        command!("rekey --recovery-identity")
     );
 
     let path = Path::new(file);
@@ -334,7 +328,7 @@ fn missing(file: &str) -> Message {
 
 /// A user who could not be prompted may be a member too.
 fn is_outsider(causes: &[Message], may_be_member: bool) -> bool {
-    !may_be_member && !causes.iter().any(terminal::was_needed)
+    !may_be_member && !causes.iter().any(|cause| cause.needs(Need::Terminal))
 }
 
 fn locked(
@@ -350,12 +344,13 @@ fn locked(
     }
 
     let join = if is_foreign {
-        format!(
+        advice!(
             "have that team ({members}) add your public key, then update your copy of its key file"
         )
     } else {
-        format!(
-            "to become a member, have one ({members}) run `keyhost team add` with your public key; if you were added recently, merge the default branch"
+        advice!(
+            "to become a member, have one ({members}) run `{}` with your public key; if you were added recently, merge the default branch",
+            command!("team add")
         )
     };
     // The user's own keys are the first cause. A newcomer does not need a CI job's passphrase.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use keyhost_config::reference::Address;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, command, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text::{self, is_harmless};
@@ -95,7 +95,8 @@ impl ProviderKey {
             "the entry for {} does not have the block's settings",
             self.address,
             causes = differences,
-            help = "run `keyhost team rotate` to renew it"
+            help = "run `{}` to renew it",
+            command!("team rotate")
         )
     }
 
@@ -105,7 +106,7 @@ impl ProviderKey {
         sealed: &[u8],
     ) -> Result<Secret> {
         self.try_unwrap_secret(providers, sealed)?.ok_or_else(|| {
-            Error::Method(format!(
+            Error::Method(message!(
                 "{}: its passphrase or key differs from the one in the file",
                 self.address
             ))

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use keyhost_config::lookup;
 use keyhost_config::paths::canonical;
 use keyhost_config::reference::Address;
-use keyhost_secrets::message::shell_word;
+use keyhost_secrets::message::{Advice, advice, shell_word};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 
@@ -94,13 +94,14 @@ impl<'a> TeamProvider<'a> {
     }
 
     /// Where else to look for a generation that the key file lacks.
-    fn advice(&self, entry: &Entry) -> Option<String> {
-        restore_advice(&self.team, &entry.reference)
-            .or_else(|| variable_advice(self.providers, &self.team.block.address, "file"))
+    fn advice(&self, entry: &Entry) -> Option<Advice> {
+        restore_advice(&self.team, &entry.reference).or_else(|| {
+            variable_advice(self.providers, &self.team.block.address, "file").map(Advice::from)
+        })
     }
 
     /// Names the configuration of a parent directory, if the key file beside it has the generation.
-    fn parent_advice(&self, entry: &Entry) -> Option<String> {
+    fn parent_advice(&self, entry: &Entry) -> Option<Advice> {
         let has_generation = |config: &PathBuf| {
             let path = config.with_extension("team");
             path.is_file()
@@ -114,7 +115,7 @@ impl<'a> TeamProvider<'a> {
             .find(has_generation)?;
 
         let config = shown_text::path(&lookup::relative(&config));
-        Some(format!(
+        Some(advice!(
             "the key of {config} has that generation; to read a backup that you trust, run `keyhost --config {} state decrypt FILE`",
             shell_word(&config)
         ))

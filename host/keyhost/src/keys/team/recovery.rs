@@ -83,7 +83,9 @@ pub(super) fn note_own_key(
     mut error: TeamError,
 ) -> TeamError {
     let TeamError::Locked {
-        causes, is_member, ..
+        reasons: causes,
+        is_member,
+        ..
     } = &mut error
     else {
         return error;

@@ -65,7 +65,7 @@ impl KeyProvider for KmsClient {
     fn stored_key(&self, _: &str) -> keyhost_native::Result<Secret> {
         self.0.decryptions.fetch_add(1, SeqCst);
         if self.0.is_down.load(SeqCst) {
-            Err(keyhost_native::Error::Failed("it is down".to_owned()))
+            Err(keyhost_native::Error::Failed("it is down".into()))
         } else {
             Ok(self.new_key()?.key)
         }

@@ -17,8 +17,7 @@ impl RsaKey {
     /// Reads a PKCS #8 or PKCS #1 key from PEM, and ignores the text around it. Error messages
     /// refer to the key as `name`.
     pub(crate) fn from_pem(name: &str, pem: &Secret) -> Result<Self, Error> {
-        let invalid =
-            |cause: Message| Error::Configuration(message!("{name} ", then = cause).to_string());
+        let invalid = |cause: Message| Error::Configuration(message!("{name} ", then = cause));
 
         // Anything that is not text is reported below, as not being PEM.
         let text = text::decode(pem.expose()).unwrap_or_default();
@@ -64,7 +63,7 @@ impl RsaKey {
         let mut signature = vec![0; self.0.public().modulus_len()];
         self.0
             .sign(padding, &SystemRandom::new(), message, &mut signature)
-            .map_err(|_| Error::Transport("cannot compute an RSA signature".to_owned()))?;
+            .map_err(|_| Error::Transport("cannot compute an RSA signature".into()))?;
         Ok(Secret::new(signature))
     }
 }

@@ -115,7 +115,7 @@ impl Scheme {
                 "{host} is not a host of {vendor}",
                 help = "to send your cloud credentials there anyway, set `endpoint_override` to its URL"
             );
-            return Err(Error::Configuration(message.to_string()));
+            return Err(Error::Configuration(message));
         }
         Ok(())
     }

@@ -8,6 +8,7 @@ use std::time::SystemTime;
 
 use keyhost_native::Settings;
 use keyhost_policy::kms::Service;
+use keyhost_secrets::message::Message;
 use keyhost_secrets::secret::Secret;
 use url::Url;
 
@@ -56,7 +57,7 @@ impl Signer {
     }
 
     pub(crate) fn sign(&self, url: &str, body: &[u8], now: SystemTime) -> Result<Signed, Error> {
-        let url = Url::parse(url).map_err(|error| Error::Transport(error.to_string()))?;
+        let url = Url::parse(url).map_err(|error| Error::Transport(Message::new(error)))?;
         match self {
             Self::Exoscale(key) => key.sign(&url, body, now),
             Self::Oracle(key) => key.sign(&url, body, now),

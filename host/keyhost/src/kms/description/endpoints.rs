@@ -1,6 +1,7 @@
 //! The wrap and unwrap URLs, validated to address the same key.
 
 use keyhost_http::is_loopback;
+use keyhost_secrets::message::message;
 use serde_json::Value;
 use url::{Position, Url};
 
@@ -119,7 +120,7 @@ impl Endpoints {
     /// Replaces the scheme, host and port with those that the operator configured.
     pub(crate) fn override_origin(&mut self, origin: &str) -> Result<(), Error> {
         let invalid =
-            |cause: String| Error::Configuration(format!("invalid endpoint_override: {cause}"));
+            |cause: String| Error::Configuration(message!("invalid endpoint_override: {cause}"));
         let origin = parse_origin(origin).map_err(|error| invalid(error.to_string()))?;
         if &origin[Position::BeforePath..] != "/" {
             return Err(invalid("expected only a scheme, host and port".to_owned()));

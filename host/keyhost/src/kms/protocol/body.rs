@@ -52,7 +52,7 @@ pub(crate) fn with_token(body: &Secret, token: &Secret) -> Result<Secret, Error>
     let needs_no_escape = |byte: &u8| byte.is_ascii_graphic() && !b"\"\\".contains(byte);
     if !token.iter().all(needs_no_escape) {
         return Err(Error::Configuration(
-            "the token must be visible ASCII, without quotes or backslashes".to_owned(),
+            "the token must be visible ASCII, without quotes or backslashes".into(),
         ));
     }
     Ok(prepend("", TOKEN_FIELD, token, body.expose()))

@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime};
 use keyhost_http::{Client, Request, Tls};
 use keyhost_native::Settings;
 use keyhost_policy::kms::Service;
+use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::{file, shown_text};
 use serde_json::Value;
@@ -55,7 +56,7 @@ impl HttpTransport {
         Ok(Self {
             client: client
                 .build()
-                .map_err(|error| Error::Configuration(error.to_string()))?,
+                .map_err(|error| Error::Configuration(error.explain()))?,
             scheme: protocol.scheme,
             service: protocol.service.clone(),
             wrap_url: protocol.destination().to_owned(),
@@ -184,8 +185,8 @@ impl Transport for HttpTransport {
     }
 }
 
-fn failed(error: impl ToString) -> Error {
-    Error::Transport(error.to_string())
+fn failed(error: impl Explain) -> Error {
+    Error::Transport(error.explain())
 }
 
 fn tls(settings: &Settings) -> Result<Tls, Error> {
@@ -195,7 +196,7 @@ fn tls(settings: &Settings) -> Result<Tls, Error> {
         };
         match file::read(&path, MAX_PEM) {
             Ok(pem) => Ok(Some(Secret::from(pem.as_slice()))),
-            Err(error) => Err(Error::Configuration(format!(
+            Err(error) => Err(Error::Configuration(message!(
                 "cannot read {name} {}: {error}",
                 shown_text::path(&path)
             ))),
@@ -209,7 +210,7 @@ fn tls(settings: &Settings) -> Result<Tls, Error> {
         (None, None) => None,
         _ => {
             return Err(Error::Configuration(
-                "tls_certificate_file and tls_key_file must be set together".to_owned(),
+                "tls_certificate_file and tls_key_file must be set together".into(),
             ));
         }
     };
@@ -227,7 +228,7 @@ fn headers<T: From<String>>(
     map.iter()
         .map(|(name, value)| match value {
             Value::String(value) => Ok((name.clone(), value.clone().into())),
-            _ => Err(Error::Configuration(format!(
+            _ => Err(Error::Configuration(message!(
                 "{attribute} must be a map of strings"
             ))),
         })

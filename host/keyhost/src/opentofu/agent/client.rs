@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use keyhost_config::reference::Address;
 use keyhost_secrets::env_path;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::secret::{KeyPair, Secret};
 use zeroize::Zeroizing;
 
@@ -100,8 +100,8 @@ impl Client {
 
     /// Has the agent show a warning to the user. Returns whether it did.
     #[doc(hidden)]
-    pub fn warn(&self, text: &str) -> bool {
-        matches!(self.send(Operation::Warning(text.to_owned())), Ok(Some(_)))
+    pub fn warn(&self, warning: &Message) -> bool {
+        matches!(self.send(Operation::Warning(warning.clone())), Ok(Some(_)))
     }
 
     /// Whether the agent is running and serves this configuration.
@@ -112,7 +112,7 @@ impl Client {
     /// Returns the agent's key for new data and, when decrypting, the key of the stored data.
     ///
     /// # Errors
-    /// The agent's error, with its message and [`Blame`](crate::error::Blame).
+    /// The agent's error.
     pub fn provide(&self, address: &Address, purpose: &Purpose) -> Result<Option<Output>> {
         // `tofu` requests a key several times, and gets the command's one shared key each time.
         let operation = Operation::SharedKey(address.to_string(), String::new());
@@ -132,7 +132,7 @@ impl Client {
     /// Runs a credentials helper in the agent and returns its output.
     ///
     /// # Errors
-    /// The agent's error, with its message and [`Blame`](crate::error::Blame).
+    /// The agent's error.
     pub fn credentials(
         &self,
         helper: Option<&str>,
@@ -205,7 +205,7 @@ impl Client {
             // then handles the call itself, so it still needs its `payload`.
             Ok((response @ Response::Outdated(_), _)) => Ok(Some(response)),
             Ok((response, result)) => {
-                let response = response.into_result()?;
+                response.check(&result)?;
                 *payload = result;
                 Ok(Some(response))
             }
@@ -251,10 +251,10 @@ impl RemoteKeys for Client {
         }
     }
 
-    fn odd_passphrase(&self, address: &Address) -> Result<Option<String>> {
+    fn odd_passphrase(&self, address: &Address) -> Result<Option<Option<Message>>> {
         match self.send(Operation::OddPassphrase(address.to_string()))? {
             None => Ok(None),
-            Some(Response::Text(text)) => Ok(Some(text.to_string())),
+            Some(Response::Oddity(oddity)) => Ok(Some(oddity)),
             Some(_) => Err(unexpected_response()),
         }
     }

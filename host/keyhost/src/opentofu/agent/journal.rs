@@ -197,5 +197,5 @@ pub enum EventKind {
         is_current: bool,
     },
     /// No method decrypts the data. The string is the error message.
-    Failed(String),
+    Failed(Message),
 }

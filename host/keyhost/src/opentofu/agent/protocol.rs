@@ -86,7 +86,7 @@ pub(crate) enum Operation {
     LastingKey(String, StoredMetadata),
     /// The reasons why configured recipients get no copy of new keys, one per line.
     SkippedRecipients(String),
-    /// Why the passphrase of the provider at this address may not encrypt new data. Empty if it may.
+    /// Why the passphrase of the provider at this address may not encrypt new data.
     OddPassphrase(String),
     Credentials {
         helper: Option<String>,
@@ -95,7 +95,7 @@ pub(crate) enum Operation {
     /// A call from the generated `TF_ENCRYPTION`, with the metadata that `tofu` sent.
     Tofu(Call, Option<StoredMetadata>),
     /// Shows a warning from a process whose own messages the user does not see.
-    Warning(String),
+    Warning(Message),
 }
 
 /// The settings of one key provider or method in the generated `TF_ENCRYPTION`. They are encoded in
@@ -287,24 +287,26 @@ pub(crate) enum Response {
         metadata: StoredMetadata,
     },
     Text(Zeroizing<String>),
+    /// The response to [`Operation::OddPassphrase`].
+    Oddity(Option<Message>),
     /// The payload holds the decrypted data.
     Plaintext,
+    /// An error. The payload holds the [`Error`] itself, if that can be serialized.
     Explained(Message, Blame),
 }
 
 impl Response {
-    /// The response for an error. It includes the general advice, because the client cannot tell
-    /// the error's type.
-    pub(crate) fn failed(error: &Error) -> Self {
-        Self::Explained(error.explain().or_help(error.help()), error.blame())
-    }
-
-    /// Turns the response for an error back into an error.
-    pub(crate) fn into_result(self) -> Result<Self> {
-        match self {
-            Self::Explained(message, blame) => Err(Error::Other { message, blame }),
-            other => Ok(other),
-        }
+    /// Fails with the error that this response and its `payload` hold, if any.
+    pub(crate) fn check(&self, payload: &[u8]) -> Result<()> {
+        let Self::Explained(message, blame) = self else {
+            return Ok(());
+        };
+        Err(
+            serde_json::from_slice(payload).unwrap_or_else(|_| Error::Other {
+                message: message.clone(),
+                blame: *blame,
+            }),
+        )
     }
 }
 
@@ -333,6 +335,16 @@ pub(crate) fn write(
     stream.write_all(&Zeroizing::new(serde_json::to_vec(header)?))?;
     stream.write_all(b"\n")?;
     stream.write_all(payload)
+}
+
+/// The message includes the general advice, for a client that cannot tell the error's type.
+pub(crate) fn write_error(stream: impl Write, error: &Error) -> io::Result<()> {
+    let response = Response::Explained(error.explain().or_help(error.help()), error.blame());
+    write(
+        stream,
+        &response,
+        &serde_json::to_vec(error).unwrap_or_default(),
+    )
 }
 
 /// Reads a message up to the end of the stream.

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::file;
-use keyhost_secrets::message::Explain;
+use keyhost_secrets::message::{Advice, Explain, advice, command};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
@@ -152,7 +152,10 @@ fn suggest_new_block(error: Error) -> Error {
     }
     with_help(
         &error,
-        "if tofu was reading a remote state, regenerate the `encryption` block with `keyhost init --print hcl`",
+        advice!(
+            "if tofu was reading a remote state, regenerate the `encryption` block with `{}`",
+            command!("init --print hcl")
+        ),
     )
 }
 
@@ -224,7 +227,7 @@ fn advise_on_copy(error: &Error) -> Error {
     let message = error.explain().without_help();
     Error::Other {
         message: message
-            .help("if the change is meant for all workspaces, undo it until the states have moved, and then run `keyhost rekey`")
+            .help(advice!("if the change is meant for all workspaces, undo it until the states have moved, and then run `{}`", command!("rekey")))
             .help("if locations or workspaces have different keys, save each state with `tofu state pull`, move any local state files away, run `tofu init -reconfigure`, and restore each state with `tofu state push` and its own variables"),
         blame: error.blame(),
     }
@@ -256,7 +259,7 @@ fn is_empty_state(providers: &KeyProviders<'_>, path: &Path) -> Option<bool> {
     Some(state.is_empty())
 }
 
-fn with_help(error: &Error, help: &str) -> Error {
+fn with_help(error: &Error, help: impl Into<Advice>) -> Error {
     Error::Other {
         message: error.explain().help(help),
         blame: error.blame(),

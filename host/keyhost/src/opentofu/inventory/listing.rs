@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use keyhost_config::lookup::encryption_blocks;
 use keyhost_config::target::TargetName;
 use keyhost_config::workspace;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{command, message};
 
 use super::discovery::{Candidate, Found, search};
 use super::root_modules::{roots_among, sources};
@@ -207,7 +207,8 @@ fn refuse_abandoned_list(tree: &Tree, new: &Path, located: &[&Destination]) -> R
                 help = "if that key file has moved, run `git mv {} {}`; if none of those states has its key any longer, delete the list",
                 argument(&list.path),
                 argument(new),
-                help = "then run `keyhost init`"
+                help = "then run `{}`",
+                command!("init")
             )));
         }
     }

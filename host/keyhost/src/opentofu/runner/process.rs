@@ -12,7 +12,7 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use keyhost_secrets::message::{Explain, Message};
+use keyhost_secrets::message::{Advice, Explain, Message};
 use keyhost_secrets::shown_text::{self, Redactions};
 use rustix::process::{Pid, Signal, kill_process};
 use zeroize::Zeroizing;
@@ -282,10 +282,10 @@ pub(crate) struct Observed {
     /// The method that decrypted the state, and whether that method also encrypts new states.
     pub(crate) method: Option<(String, bool)>,
     /// Why no method could decrypt the state.
-    pub(crate) failure: Option<String>,
+    pub(crate) failure: Option<Message>,
     /// Set only for the unencrypted state of a module that does not use keyhost. It replaces the
     /// usual advice to encrypt the state.
-    pub(crate) neighbour_advice: Option<String>,
+    pub(crate) neighbour_advice: Option<Advice>,
     /// The requests that the agent refused, such as a write with read-only access.
     pub(crate) refusals: Refusals,
     /// Whether `tofu` could also decrypt with a migration's method, which the agent does not see.
@@ -344,8 +344,8 @@ impl Observed {
 }
 
 /// Adds the error of `tofu` to the agent's `failure`, without the lines that only repeat it.
-fn with_diagnostic(failure: &str, process: &Finished) -> TofuError {
-    let known = format!("error: {}", unwrapped(failure.lines()));
+fn with_diagnostic(failure: &Message, process: &Finished) -> TofuError {
+    let known = format!("error: {}", unwrapped(failure.to_string().lines()));
     let mut lines = process.diagnostic();
     lines.retain(|line| !known.contains(line) && !is_stderr_frame(line));
 

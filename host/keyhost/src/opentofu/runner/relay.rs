@@ -174,7 +174,7 @@ fn serve(stream: &UnixStream, respond: &mut impl FnMut(Call) -> Result<Payload>)
 
     match respond(call) {
         Ok(output) => protocol::write(stream, &Response::Plaintext, &output),
-        Err(error) => protocol::write(stream, &Response::failed(&error), &[]),
+        Err(error) => protocol::write_error(stream, &error),
     }
 }
 
@@ -194,7 +194,7 @@ pub(crate) fn send(socket: &Path) -> Result<Payload> {
 
     let (response, output): (Response, _) = exchange()
         .map_err(|error| failure(message!("the request to keyhost failed", cause = error)))?;
-    response.into_result()?;
+    response.check(&output)?;
     Ok(output)
 }
 

@@ -22,7 +22,7 @@ use keyhost_config::outline::Outline;
 use keyhost_config::{lookup, workspace};
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::file;
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Explain, Message, command, message};
 use serde_json::Value;
 
 use super::diagnosis::{self, Finding};
@@ -229,8 +229,11 @@ impl Check {
             "the command wrote a state in {} that keyhost did not encrypt",
             module_name(&source),
             cause = "a script or wrapper may have replaced or unset TF_ENCRYPTION",
-            help = "run `keyhost rekey --migrate-from method.TYPE.NAME {}` with the script's TF_ENCRYPTION and method, then stop the script from replacing that variable",
-            argument(&source)
+            help = "run `{}` with the script's TF_ENCRYPTION and method, then stop the script from replacing that variable",
+            command!(
+                "rekey --migrate-from method.TYPE.NAME {}",
+                argument(&source)
+            )
         ))
     }
 
@@ -434,7 +437,8 @@ fn unchecked(directory: &Path, cause: &Message) -> Message {
         "cannot check whether the command left an unencrypted state in {}",
         module_name(&lookup::outside_caches(directory)),
         cause = cause,
-        help = "run `keyhost status --check` with access to that state"
+        help = "run `{}` with access to that state",
+        command!("status --check")
     )
 }
 

@@ -22,7 +22,7 @@ use keyhost_config::lookup;
 use keyhost_config::method::Method;
 use keyhost_config::outline::{Outline, lacks_value};
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::{Explain, Message};
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::{file, shown_text};
 
 use super::remote;
@@ -80,7 +80,7 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
         // A failed decryption is reported even if the command as a whole has succeeded. `keyhost
         // exec` drops this finding, because it shows the same error through `failures`.
         if let Some(reason) = activity.decryption_failure {
-            findings.push(Finding::Unreadable(reason.to_string()));
+            findings.push(Finding::Unreadable(reason.explain()));
             continue;
         }
         // If the agent has refused `tofu` a key, that error already says how to fix the problem.
@@ -275,7 +275,7 @@ fn examine_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Fin
     }
 
     if let Some(damage) = damage::of_file(&path) {
-        return Some(Finding::Unreadable(damage.to_string()));
+        return Some(Finding::Unreadable(damage.explain()));
     }
 
     let reason = match file::read(&path, backend::MAXIMUM_STATE_SIZE).map(Contents::of) {
@@ -288,7 +288,7 @@ fn examine_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Fin
         Ok(Err(error)) => error.to_string(),
         Err(error) => error.to_string(),
     };
-    Some(Finding::Unreadable(format!(
+    Some(Finding::Unreadable(message!(
         "{}: {reason}",
         shown_text::path(&path)
     )))

@@ -12,7 +12,7 @@ use std::path::Path;
 
 use keyhost_config::outline::{Outline, OwnMethod};
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{command, message};
 
 use crate::error::{Result, failure};
 use crate::keys::key_provider::KeyProviders;
@@ -105,7 +105,8 @@ fn check_plan_target(
     Err(failure(message!(
         "the module's `encryption` settings would save an unencrypted plan",
         cause = "a plan contains the state",
-        help = "regenerate the `encryption` block with `keyhost init --print hcl`"
+        help = "regenerate the `encryption` block with `{}`",
+        command!("init --print hcl")
     )))
 }
 
@@ -130,7 +131,8 @@ fn check_remote_default(
     Err(failure(message!(
         "the module's `encryption` settings would accept an unencrypted remote state",
         cause = "anyone who can write to that state's backend could forge its outputs",
-        help = "regenerate the `encryption` block with `keyhost init --print hcl`"
+        help = "regenerate the `encryption` block with `{}`",
+        command!("init --print hcl")
     )))
 }
 

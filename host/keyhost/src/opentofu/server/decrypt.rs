@@ -284,7 +284,7 @@ fn try_methods(
     for stored in candidates {
         let find = |address: &Address| match call.keys {
             DecryptionKeys::Recovery if !session.providers().has_recovery_identity() => {
-                Err(Error::Recovery("no recovery identity was given".to_owned()))
+                Err(Error::Recovery("no recovery identity was given".into()))
             }
             // A recovery drill must use only the recovery identity. Unlike `stored_key`,
             // `decryption_key` does not fall back from it to the key provider.

@@ -10,7 +10,7 @@
 use std::path::Path;
 
 use keyhost_config::terragrunt;
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Explain, Message, command, message};
 
 use super::writes::writes;
 use crate::error::{Result, UnitError};
@@ -164,7 +164,8 @@ fn unlisted(list: &StateList, destination: &Destination, cause: &Message) -> Mes
         shown(&list.path),
         module_name(&destination.source),
         cause = cause,
-        help = "run `keyhost init` in a module that is initialized for it, or add this line, and commit the list:\n  {}",
+        help = "run `{}` in a module that is initialized for it, or add this line, and commit the list:\n  {}",
+        command!("init"),
         list.record(destination)
     )
 }

@@ -14,7 +14,7 @@
 use std::path::Path;
 
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, command, message};
 use keyhost_secrets::shown_text::sanitize;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -133,7 +133,7 @@ pub(super) fn mismatch(
                 planned.shown(),
                 own.shown()
             ),
-            help = "run `keyhost exec -- tofu init -reconfigure` with the plan's backend settings; if you only renamed the files, create the plan again"
+            help = "run `{}` with the plan's backend settings; if you only renamed the files, create the plan again", command!("exec -- tofu init -reconfigure")
         )
     })
 }

@@ -16,7 +16,6 @@ use std::sync::atomic::Ordering;
 
 use keyhost_config::reference::Address;
 use keyhost_secrets::message::Explain;
-use keyhost_secrets::message::Message;
 use zeroize::Zeroizing;
 
 use super::call::{check_expected, report_change, serve_call, serve_run, unused_key};
@@ -76,8 +75,8 @@ pub(super) fn handle(
 }
 
 fn respond(agent: &Agent, request: AgentRequest, payload: &mut Payload) -> Result<Response> {
-    if let Operation::Warning(text) = &request.operation {
-        agent.warn(&Message::parse(text));
+    if let Operation::Warning(warning) = &request.operation {
+        agent.warn(warning);
         return Ok(Response::Text(Zeroizing::default()));
     }
 
@@ -132,11 +131,9 @@ fn perform(
             let reasons = providers.skipped_recipients(&parse(address)?)?;
             Ok(Response::Text(reasons.join("\n").into()))
         }
-        Operation::OddPassphrase(address) => {
-            let odd = providers.odd_passphrase(&parse(address)?)?;
-            let text = odd.as_ref().map(ToString::to_string).unwrap_or_default();
-            Ok(Response::Text(text.into()))
-        }
+        Operation::OddPassphrase(address) => Ok(Response::Oddity(
+            providers.odd_passphrase(&parse(address)?)?,
+        )),
         Operation::SharedKey(address, _) => {
             shared_key(agent, &session, loaded, caller, &parse(address)?)
         }

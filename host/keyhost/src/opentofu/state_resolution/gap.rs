@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use glob::Pattern;
 use keyhost_config::lookup::{FILE_NAME, relative_to};
 use keyhost_config::template;
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Advice, Explain, Message, advice, command, message};
 use keyhost_secrets::shown_text::sanitize;
 
 use super::lookup::Declared;
@@ -202,8 +202,8 @@ impl Gap {
     }
 
     /// The ways to close the gap.
-    fn advice(&self) -> Vec<String> {
-        match &self.sign {
+    fn advice(&self) -> Vec<Advice> {
+        let texts = match &self.sign {
             Sign::OtherLocations { suggestion, .. } => suggestion.declare(),
             Sign::UnusedFile { kind: FileKind::Shared, suggestion, .. } => suggestion.declare(),
             Sign::UnusedFile { file, suggestion, .. } => {
@@ -218,9 +218,7 @@ impl Gap {
             Sign::EmptyLocation { has_wildcard: true, .. } => {
                 vec!["declare each location with its own `module` block".to_owned()]
             }
-            Sign::EmptyLocation { .. } => vec![
-                "if it has been deployed, correct its settings in the `states` block, and run `keyhost rekey`".to_owned(),
-            ],
+            Sign::EmptyLocation { .. } => return vec![                advice!("if it has been deployed, correct its settings in the `states` block, and run `{}`", command!("rekey"))],
             Sign::UnreadableFile(file, suggestion) => vec![format!(
                 "make it readable; if it names no other location, {}",
                 suggestion.exclude_file(&file.path)
@@ -243,7 +241,8 @@ impl Gap {
                 "grant s3:ListBucket, or list them as `workspaces` in the `states` block".to_owned(),
             ],
             Sign::Overridden => vec![overridden::UNSET.to_owned()],
-        }
+        };
+        texts.into_iter().map(Advice::from).collect()
     }
 }
 

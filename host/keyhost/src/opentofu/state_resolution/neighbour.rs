@@ -11,6 +11,7 @@ use keyhost_config::inputs::Inputs;
 use keyhost_config::lookup::FILE_NAME;
 use keyhost_config::module::guard_files;
 use keyhost_config::outline::Outline;
+use keyhost_secrets::message::{Advice, advice};
 
 use super::lookup::{Lookup, Origin};
 use super::site::Site;
@@ -58,8 +59,8 @@ pub(crate) fn is_neighbouring_site(lookup: &Lookup, site: &Site) -> bool {
 }
 
 /// What replaces the advice to migrate the state of the neighbour in `source`.
-pub(crate) fn advice(source: &Path) -> String {
-    format!(
+pub(crate) fn advice(source: &Path) -> Advice {
+    advice!(
         "{} has no keyhost.hcl, so name only the directories that use keyhost; to adopt that module or depend on it, see docs/reference/troubleshooting.md#a-module-without-keyhost",
         module_name(source)
     )

@@ -16,7 +16,7 @@ use keyhost_config::inputs::Inputs;
 use keyhost_config::lookup::{self, FILE_NAME};
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Advice, Message, message};
 
 use super::lookup::Lookup;
 use super::resolver::original_in_worktree;
@@ -126,7 +126,7 @@ impl PassedOver {
     }
 
     /// How to use the nearer file.
-    pub(crate) fn advice(self) -> Option<String> {
+    pub(crate) fn advice(self) -> Option<Advice> {
         self.message.advice().first().cloned()
     }
 }
@@ -259,7 +259,7 @@ impl KeyProviders<'_> {
     /// key. It could if it passes over a nearer file, or if a variable that no `var_files` set
     /// selects the key: `rekey` would give that variable's one value to every state.
     #[doc(hidden)]
-    pub fn advice_before_rekey(&self, module: &Path) -> Option<String> {
+    pub fn advice_before_rekey(&self, module: &Path) -> Option<Advice> {
         PassedOver::find(self, &canonical(module))
             .and_then(PassedOver::advice)
             .or_else(|| command_variable(self).map(|name| before_rekey(self, name)))

@@ -21,7 +21,7 @@ use std::sync::Arc;
 
 use keyhost_config::paths::{as_stored, composed};
 use keyhost_secrets::file;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, command, message};
 use parking_lot::Mutex;
 use tempfile::NamedTempFile;
 use zeroize::Zeroizing;
@@ -270,8 +270,8 @@ fn missing(key_file: &Path) -> Error {
     refused(message!(
         "{} has no list of its states",
         shown(key_file),
-        help =
-            "run `keyhost init` at the root of the repository, and commit the files that it writes"
+        help = "run `{}` at the root of the repository, and commit the files that it writes",
+        command!("init")
     ))
 }
 

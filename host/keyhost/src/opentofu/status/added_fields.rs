@@ -9,7 +9,7 @@ use std::process::Stdio;
 
 use keyhost_config::{template, workspace};
 use keyhost_secrets::file;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, command, message};
 use keyhost_secrets::shown_text::sanitize;
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
@@ -46,8 +46,8 @@ fn added_fields() -> Message {
     message!(
         "it has unencrypted fields that OpenTofu does not write",
         cause = "Terragrunt may have taken forged outputs from them",
-        help =
-            "review what the units that depend on it applied; `keyhost rekey` removes the fields"
+        help = "review what the units that depend on it applied; `{}` removes the fields",
+        command!("rekey")
     )
 }
 

@@ -13,7 +13,7 @@ use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::{Outline, OwnMethod, files_with_encryption};
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, command, message};
 
 use crate::keys::decision::Key;
 use crate::keys::key_provider::KeyProviders;
@@ -73,7 +73,8 @@ fn describe(name: &TargetName, unit: &Unit) -> Message {
     let mut problem = message!(
         "the module's own `encryption` block accepts more than keyhost.hcl for {}",
         fallbacks::data_of(name),
-        help = "delete that block, or regenerate it with `keyhost init --print hcl`"
+        help = "delete that block, or regenerate it with `{}`",
+        command!("init --print hcl")
     );
     // `tofu` runs in Terragrunt's copy of the module.
     if unit.site.working != unit.site.source() {

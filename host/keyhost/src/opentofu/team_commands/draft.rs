@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::fs::{self, File, TryLockError};
 use std::io;
 
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Explain, Message, advice, command, message};
 use keyhost_secrets::secret::Secret;
 
 use super::changes::Outcome;
@@ -266,9 +266,9 @@ impl TeamKey<'_> {
 
     fn check_user_can_unlock(&self, file: &KeyFile, name: &str) -> Result<()> {
         match self.block.unlock(self.providers, file, Effort::Any) {
-            Err(Error::Team(TeamError::Locked { causes, .. })) => Err(refused(message!(
+            Err(Error::Team(TeamError::Locked { reasons, .. })) => Err(refused(message!(
                 "refusing to write a {name} that you could not unlock",
-                causes = causes,
+                causes = reasons,
                 help = "include your own public key as a member"
             ))),
             result => result.map(drop),
@@ -328,13 +328,19 @@ fn unusable_providers(changed: &[(&Member, Message)], replaced: &[String]) -> Er
         .collect();
     let all = Vec::from_iter(all);
     let help = match all[..] {
-        [address] => format!(
-            "if you changed it on purpose, run `keyhost team add {address}` first; if it is gone, name it in `keyhost team remove`"
+        [address] => advice!(
+            "if you changed it on purpose, run `{}` first; if it is gone, name it in `{}`",
+            command!("team add {address}"),
+            command!("team remove")
         ),
-        _ => format!(
-            "if you changed them on purpose, run `keyhost team add {0}`; if one is gone, run `keyhost team remove {0}`, then add the others again",
-            all.join(" ")
-        ),
+        _ => {
+            let all = all.join(" ");
+            advice!(
+                "if you changed them on purpose, run `{}`; if one is gone, run `{}`, then add the others again",
+                command!("team add {all}"),
+                command!("team remove {all}")
+            )
+        }
     };
     refused(message.help(help))
 }

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use std::mem;
 
 use keyhost_config::reference::Address;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{command, message};
 use keyhost_secrets::secret::Secret;
 
 use super::TeamKey;
@@ -54,7 +54,9 @@ impl TeamKey<'_> {
                 return Err(refused(message!(
                     "{} already exists",
                     file.name,
-                    help = "change its members with `keyhost team add` and `keyhost team remove`"
+                    help = "change its members with `{}` and `{}`",
+                    command!("team add"),
+                    command!("team remove")
                 )));
             }
             // Nothing is written, but `draft` checks that this user can unlock the file.
@@ -120,7 +122,7 @@ impl TeamKey<'_> {
                 return Err(refused(message!(
                     "{} keeps its last {RESERVED_GENERATIONS} generations for removals",
                     self.block.name(),
-                    help = "to drop the history, move it and keyhost.hcl to another directory, run `keyhost team init`, and rekey with `--migrate-from` and the old key file"
+                    help = "to drop the history, move it and keyhost.hcl to another directory, run `{}`, and rekey with `--migrate-from` and the old key file", command!("team init")
                 )));
             }
             self.start_generation(draft, Vec::new())

@@ -14,7 +14,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
 
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, advice, command, message};
 
 use super::TeamKey;
 use super::key_files::{read_all, top_of};
@@ -98,7 +98,9 @@ impl TeamKey<'_> {
                 shown(other),
                 cause = "a new member of either file could decrypt the states of both",
                 help = "remove the copy from the repository; a block that only reads remote states can name the original",
-                help = "if the copy encrypts states, run `keyhost team init` in its place with its members' keys, then `keyhost rekey --recovery-identity FILE` with your private key"
+                help = "if the copy encrypts states, run `{}` in its place with its members' keys, then `{}` with your private key",
+                command!("team init"),
+                command!("rekey --recovery-identity FILE")
             )));
         }
         match omission {
@@ -126,7 +128,7 @@ impl TeamKey<'_> {
             shown(&other),
             help = "if this is a new environment without states, delete {} and repeat this command",
             own.name
-        ).help("to keep the key file, and write only the guards, run `keyhost init`"))
+        ).help(advice!("to keep the key file, and write only the guards, run `{}`", command!("init"))))
     }
 }
 

@@ -11,7 +11,7 @@
 mod generations;
 pub(super) mod plan;
 
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, command, message};
 
 use super::TeamKey;
 use super::changes::{self, Outcome};
@@ -53,7 +53,8 @@ impl TeamKey<'_> {
                 "{} and {} have no generation in common",
                 ours.name,
                 theirs.name,
-                help = "keep one; move the other's states to it with `keyhost rekey --recovery-identity`"
+                help = "keep one; move the other's states to it with `{}`",
+                command!("rekey --recovery-identity")
             )));
         }
 
@@ -249,7 +250,9 @@ impl TeamKey<'_> {
         if git::is_reverting(self.path()) {
             return Err(refused(message!(
                 "a revert cannot undo a change of {name}",
-                help = "restore it with `git checkout HEAD -- {name}`, then use `keyhost team add` or `keyhost team remove`"
+                help = "restore it with `git checkout HEAD -- {name}`, then use `{}` or `{}`",
+                command!("team add"),
+                command!("team remove")
             )));
         }
 
@@ -257,13 +260,14 @@ impl TeamKey<'_> {
             refused(message!(
                 "cannot read {side} version of {name} from Git",
                 cause = cause,
-                help = "see what `git status` reports; or restore one version of the file, and pass the other: `keyhost team merge FILE`"
+                help = "see what `git status` reports; or restore one version of the file, and pass the other: `{}`", command!("team merge FILE")
             ))
         })?;
         let Some(bytes) = bytes else {
             return Err(refused(message!(
                 "Git has no merge conflict for {name}",
-                help = "restore one version of the file, and pass the other: `keyhost team merge FILE`"
+                help = "restore one version of the file, and pass the other: `{}`",
+                command!("team merge FILE")
             )));
         };
 
@@ -278,7 +282,8 @@ fn with_conflict_help(error: Error) -> Error {
     match error {
         Error::Team(TeamError::Conflict(name)) => refused(message!(
             "{name} has an unresolved merge conflict",
-            help = "run `keyhost team merge` without a file, or restore one version first"
+            help = "run `{}` without a file, or restore one version first",
+            command!("team merge")
         )),
         error => error,
     }
@@ -298,7 +303,8 @@ fn undecided(entry: &Member, side: &str, cause: Message) -> Error {
         "cannot tell which version has the current key of {address}",
         cause = format!("its entry in {side} does not work"),
         cause = cause.without_help(),
-        help = "merge with access to the current passphrase or key; if you have it, run `keyhost team add {address}` on that version's branch, and merge again"
+        help = "merge with access to the current passphrase or key; if you have it, run `{}` on that version's branch, and merge again",
+        command!("team add {address}")
     ))
 }
 

@@ -19,7 +19,7 @@ use std::slice;
 use std::sync::Arc;
 
 use keyhost_config::reference::Address;
-use keyhost_secrets::message::{Explain, message};
+use keyhost_secrets::message::{Explain, command, message};
 use keyhost_secrets::shown_text;
 
 use crate::error::Result;
@@ -221,7 +221,8 @@ pub(super) fn refuse_shared_names(contents: &Contents, new: &[NewMember]) -> Res
             return Err(refused(message!(
                 "{key} would have the same name as {other}",
                 cause = "`keyhost team remove` removes all keys of a name",
-                help = "add that key separately, with `keyhost team add --name NAME` and, for a recovery key, `--recovery`; NAME may be {name} if both keys belong to one person"
+                help = "add that key separately, with `{}` and, for a recovery key, `--recovery`; NAME may be {name} if both keys belong to one person",
+                command!("team add --name NAME")
             )));
         }
     }

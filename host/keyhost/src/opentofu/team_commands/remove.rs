@@ -2,7 +2,7 @@
 //!
 //! `remove`, `merge`, and `add` when it replaces a provider's key, all go through [`Departure`].
 
-use keyhost_secrets::message::{Explain, message};
+use keyhost_secrets::message::{Explain, advice, command, message};
 use keyhost_secrets::shown_text;
 
 use super::TeamKey;
@@ -51,7 +51,8 @@ impl TeamKey<'_> {
         {
             return Err(refused(message!(
                 "no recovery key would be left",
-                help = "first add another with `keyhost team add --recovery FILE`; to do without one, pass --allow-no-recovery"
+                help = "first add another with `{}`; to do without one, pass --allow-no-recovery",
+                command!("team add --recovery FILE")
             )));
         }
 
@@ -65,10 +66,10 @@ impl TeamKey<'_> {
             .block
             .try_members(self.providers, &file.name, &staying, Effort::Any)
             .map_err(|error| match error {
-                TeamError::Locked { causes, .. } => refused(message!(
+                TeamError::Locked { reasons, .. } => refused(message!(
                     "cannot unlock {} as a member that stays",
                     file.name,
-                    causes = causes,
+                    causes = reasons,
                     help = "{ASK_ANOTHER}"
                 )),
                 error => error.into(),
@@ -189,7 +190,10 @@ fn select(contents: &Contents, names: &[String], file: &str) -> Result<Vec<Remov
                 shown_text::path(name.as_ref())
             )
             .or_help(help.as_deref())
-            .help("`keyhost team list` shows the names and fingerprints"),
+            .help(advice!(
+                "`{}` shows the names and fingerprints",
+                command!("team list")
+            )),
         ));
     }
 

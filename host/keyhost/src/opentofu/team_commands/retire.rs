@@ -33,7 +33,7 @@ use std::path::{Path, PathBuf};
 
 use keyhost_config::Config;
 use keyhost_config::lookup::{FILE_NAME, relative};
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Advice, Message, advice, command, message};
 use keyhost_secrets::shown_text::sanitize;
 
 use super::changes::Outcome;
@@ -225,9 +225,12 @@ impl Retirement<'_> {
 }
 
 /// The advice for a module with a retired state.
-pub fn recovery_advice(module: &Path) -> String {
+pub fn recovery_advice(module: &Path) -> Advice {
     let module = argument(module);
-    format!("review the retired state, then run `keyhost rekey --allow-retired {module}`")
+    advice!(
+        "review the retired state, then run `{}`",
+        command!("rekey --allow-retired {module}")
+    )
 }
 
 /// Why a directory may lack some of its modules, if it may.

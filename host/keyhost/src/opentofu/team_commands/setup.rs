@@ -15,7 +15,7 @@ use keyhost_config::encryption_editor::EncryptionEditor;
 use keyhost_config::reference::Address;
 use keyhost_config::target::{NamedMethod, TargetName};
 use keyhost_native::Settings;
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Explain, Message, command, message};
 use serde_json::Value;
 
 use super::new_member::{Candidate, NewMember};
@@ -338,7 +338,8 @@ fn require_fixed(
 fn several_keys(subject: &str) -> Message {
     message!(
         "{subject} depends on a variable or the workspace, so it may stand for several keys",
-        help = "add a `key_provider \"team\"` block whose `file` varies in the same way, and run `keyhost team init` for each value; then make the old method the fallback"
+        help = "add a `key_provider \"team\"` block whose `file` varies in the same way, and run `{}` for each value; then make the old method the fallback",
+        command!("team init")
     )
 }
 

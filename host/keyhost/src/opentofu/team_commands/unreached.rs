@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 use keyhost_config::inputs::Inputs;
 use keyhost_config::workspace;
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Explain, Message, advice, command, message};
 use keyhost_secrets::shown_text::sanitize;
 
 use super::key_files::Found;
@@ -184,21 +184,24 @@ impl Reached {
         }
 
         let advice = if !list.has_module(record) {
-            "if the module has moved, run `keyhost init` in its new directory; if it was deleted, restore it".to_owned()
+            advice!(
+                "if the module has moved, run `{}` in its new directory; if it was deleted, restore it",
+                command!("init")
+            )
         } else {
             match self.lookup_of(&module) {
-                None => format!("name {} among the command's directories", argument(&module)),
+                None => advice!("name {} among the command's directories", argument(&module)),
                 Some(lookup) if lookup.excludes(&module) => {
-                    "remove the module from `exclude` in the `states` block".to_owned()
+                    "remove the module from `exclude` in the `states` block".into()
                 }
                 Some(_) => {
-                    "declare that location in the `states` block, or use the checkout or the credentials that have its state".to_owned()
+                    "declare that location in the `states` block, or use the checkout or the credentials that have its state".into()
                 }
             }
         };
         message!(
             "no state was examined in a location of {name}",
-            help = "{advice}",
+            help = advice,
             help = "if the state was deleted, or never existed, delete the line"
         )
     }

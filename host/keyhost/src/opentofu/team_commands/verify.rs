@@ -12,7 +12,7 @@
 
 use std::collections::BTreeSet;
 
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Advice, advice, command, message};
 
 use super::merge::plan::Plan;
 use super::{TeamKey, changes, history};
@@ -59,7 +59,7 @@ impl TeamKey<'_> {
         if !file.contents.is_related_to(&base.contents) {
             return refuse(
                 causes,
-                "the two files have no generation in common and cannot be merged; restore the key file from the base branch, or review its members if you recreated the file on purpose",
+                "the two files have no generation in common and cannot be merged; restore the key file from the base branch, or review its members if you recreated the file on purpose".into(),
             );
         }
 
@@ -77,7 +77,8 @@ impl TeamKey<'_> {
                     file.name,
                     base.name,
                     causes = changes,
-                    help = "have a member run `keyhost team verify`"
+                    help = "have a member run `{}`",
+                    command!("team verify")
                 )));
             }
             result => result?,
@@ -91,33 +92,44 @@ impl TeamKey<'_> {
         if !causes.is_empty() {
             return refuse(
                 causes,
-                "pass the base to `keyhost team merge FILE`, which retires such generations",
+                advice!(
+                    "pass the base to `{}`, which retires such generations",
+                    command!("team merge FILE")
+                ),
             );
         }
         Ok(changes::describe(&base.contents, &file.contents))
     }
 }
 
-fn invalid_update(file: &KeyFile, base: &KeyFile, mut causes: Vec<String>, help: &str) -> Error {
+fn invalid_update(file: &KeyFile, base: &KeyFile, mut causes: Vec<String>, help: Advice) -> Error {
     causes.truncate(MAXIMUM_CAUSES);
     refused(message!(
         "{} is not a valid update of the base key file ({})",
         file.name,
         base.name,
         causes = causes,
-        help = "{help}"
+        help = help
     ))
 }
 
-fn help_for_violations(base: &Contents, file: &Contents) -> &'static str {
+fn help_for_violations(base: &Contents, file: &Contents) -> Advice {
     // Adding a member starts no generation. So if the file has all of the base's generations but
     // lacks a holder, it has missed or reverted that addition.
     let lacks_holder = !unrecorded_removals(base, file).is_empty();
     let has_all_generations = file.has(&base.current().reference);
     if lacks_holder && has_all_generations {
-        "the base added a key that this branch has reverted or not merged; pass the base to `keyhost team merge FILE`, and if the key should go, run `keyhost team remove`"
+        advice!(
+            "the base added a key that this branch has reverted or not merged; pass the base to `{}`, and if the key should go, run `{}`",
+            command!("team merge FILE"),
+            command!("team remove")
+        )
     } else {
-        "merge the base branch, and resolve a conflict with `keyhost team merge`; if it is merged already, pass the base to `keyhost team merge FILE`"
+        advice!(
+            "merge the base branch, and resolve a conflict with `{}`; if it is merged already, pass the base to `{}`",
+            command!("team merge"),
+            command!("team merge FILE")
+        )
     }
 }
 

@@ -9,7 +9,7 @@ use std::env;
 use std::sync::Arc;
 
 use age::DecryptError;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Advice, Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::terminal;
 
@@ -223,7 +223,7 @@ impl SearchFailure {
 
     /// `advice` says how to become a recipient. `is_default` says that the user named no key, so
     /// that those of sops and `~/.ssh` were tried.
-    pub(super) fn into_error(self, advice: Option<&str>, is_default: bool) -> Error {
+    pub(super) fn into_error(self, advice: Option<&Advice>, is_default: bool) -> Error {
         let has_tried_all = self.problems.is_empty();
         // After a cancelled prompt, the other keys' mismatch is beside the point.
         let reports_mismatch = !self.unmatched.is_empty() && !self.is_cancelled;
@@ -260,7 +260,7 @@ impl SearchFailure {
         if is_outsider && let Some(advice) = advice {
             summary = summary.help(advice);
         }
-        Error::AccessDenied(summary.causes(problems).to_string())
+        Error::AccessDenied(summary.causes(problems))
     }
 }
 

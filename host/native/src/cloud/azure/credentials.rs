@@ -112,7 +112,7 @@ impl Credentials {
             .run(async move { credential.get_token(&[&scope], None).await.map_err(explain) })?;
 
         match token.token.secret() {
-            "" => Err(Error::Failed("the response contains no token".to_owned())),
+            "" => Err(Error::Failed("the response contains no token".into())),
             text => Ok((text.as_bytes().into(), token.expires_on.into())),
         }
     }
@@ -208,7 +208,7 @@ impl Credentials {
         let response = self.client.send(&request)?;
         match response.json::<IssuedIdToken>() {
             Some(token) if response.status.is_success() => Ok(token.value.into()),
-            _ => Err(Error::Failed(format!(
+            _ => Err(Error::Failed(message!(
                 "oidc_request_url returned no ID token: {}",
                 response.summary()
             ))),
@@ -220,14 +220,11 @@ impl TokenSource for Credentials {
     fn token(&self) -> Result<Secret> {
         self.cache.get(|| self.fetch()).map_err(|error| {
             let help = self.method.help();
-            Error::Failed(
-                message!(
-                    "failed to get an Azure token",
-                    cause = error,
-                    help = "{help}"
-                )
-                .to_string(),
-            )
+            Error::Failed(message!(
+                "failed to get an Azure token",
+                cause = error,
+                help = "{help}"
+            ))
         })
     }
 
@@ -249,12 +246,12 @@ fn explain(error: azure_core::Error) -> Error {
 
     // serde's errors are not shown, because they quote their input, which may be a token.
     if root.is::<serde_json::Error>() {
-        return Error::Failed("the response is not a valid token response".to_owned());
+        return Error::Failed("the response is not a valid token response".into());
     }
 
     let message = root.to_string();
     let words: Vec<_> = message.split_whitespace().collect();
-    Error::Failed(shown_text::sanitize(&words.join(" ")))
+    Error::Failed(shown_text::sanitize(&words.join(" ")).into())
 }
 
 struct Cloud {
@@ -324,7 +321,7 @@ impl Environment {
         let metadata: Value = response.json().unwrap_or_default();
         let endpoint = metadata["authentication"]["loginEndpoint"].as_str();
         endpoint.map(str::to_owned).ok_or_else(|| {
-            Error::Failed(format!(
+            Error::Failed(message!(
                 "metadata_host returned no login endpoint: {}",
                 response.summary()
             ))
@@ -338,7 +335,7 @@ fn named(name: &str) -> Result<&'static Cloud> {
         .iter()
         .find(|cloud| cloud.names.contains(&lowercase.as_str()))
         .ok_or_else(|| {
-            Error::Configuration(format!(
+            Error::Configuration(message!(
                 "unknown Azure environment \"{}\": expected public, usgovernment, china, bleu or delos",
                 shown_text::sanitize(name)
             ))

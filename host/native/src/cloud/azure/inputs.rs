@@ -60,13 +60,10 @@ impl Inputs<'_> {
 
         match (value, path) {
             (Some(value), Some(path)) if value != read_credential(&path)? => {
-                Err(Error::Configuration(
-                    message!(
-                        "{name} differs from the contents of {file}",
-                        help = "set only one of them"
-                    )
-                    .to_string(),
-                ))
+                Err(Error::Configuration(message!(
+                    "{name} differs from the contents of {file}",
+                    help = "set only one of them"
+                )))
             }
             (_, Some(path)) => Ok(Some(Source::File(path))),
             (value, None) => Ok(value.map(Source::Inline)),

@@ -108,14 +108,11 @@ impl Method {
         }
 
         if inputs.flag("use_cli") == Some(false) {
-            return Err(Error::Configuration(
-                message!(
-                    "no Azure credentials are configured, and use_cli is false",
-                    causes = warnings.iter(),
-                    help = "set client_secret, use_oidc, use_msi or use_aks_workload_identity"
-                )
-                .to_string(),
-            ));
+            return Err(Error::Configuration(message!(
+                "no Azure credentials are configured, and use_cli is false",
+                causes = warnings.iter(),
+                help = "set client_secret, use_oidc, use_msi or use_aks_workload_identity"
+            )));
         }
 
         let tenant = inputs.text("tenant_id");
@@ -171,7 +168,7 @@ fn reject_certificate(inputs: Inputs<'_>) -> Result<()> {
             help =
                 "unset the certificate, and log in with it through `az login --service-principal`"
         );
-        return Err(Error::Configuration(message.to_string()));
+        return Err(Error::Configuration(message));
     }
     Ok(())
 }
@@ -210,5 +207,5 @@ fn id_token(inputs: Inputs<'_>) -> Result<Option<Proof>> {
 }
 
 fn url(name: &str, text: &str) -> Result<Url> {
-    Url::parse(text).map_err(|error| Error::Configuration(format!("invalid {name}: {error}")))
+    Url::parse(text).map_err(|error| Error::Configuration(message!("invalid {name}: {error}")))
 }

@@ -19,7 +19,7 @@ use super::quota;
 use crate::cloud::TokenSource;
 use crate::cloud::worker::Worker;
 use crate::files::read_credential;
-use crate::provider::{Error, RESTART_AFTER_LOGIN, Result, Settings};
+use crate::provider::{Error, Result, Settings, needing_login};
 use crate::remote::{causes, exposed, variable};
 
 const MAX_ATTEMPTS: u32 = 4;
@@ -68,13 +68,10 @@ pub(super) fn find(settings: &Settings) -> Result<Box<dyn TokenSource>> {
 /// private key instead of a path.
 fn read(path: &Path, origin: &str) -> Result<Secret> {
     if !path.exists() {
-        return Err(Error::Configuration(
-            message!(
-                "{origin} does not name an existing file",
-                help = "give the path of a JSON credentials file"
-            )
-            .to_string(),
-        ));
+        return Err(Error::Configuration(message!(
+            "{origin} does not name an existing file",
+            help = "give the path of a JSON credentials file"
+        )));
     }
     read_credential(path)
 }
@@ -115,7 +112,7 @@ impl Credentials {
     fn from_json(json: &Secret, origin: &str) -> Result<Self> {
         let invalid = |reason: String| {
             let message = message!("invalid Google credentials in {origin}", cause = reason);
-            Error::Configuration(message.to_string())
+            Error::Configuration(message)
         };
         // The error is safe to show, because JSON syntax errors give a position and quote no input.
         let file: Value =
@@ -173,15 +170,11 @@ impl TokenSource for Credentials {
         let fetched = worker.run(fetch(self.build, self.file.clone(), current.take()));
         let (credentials, token) = fetched.map_err(|error| {
             let help = self.help;
-            Error::Failed(
-                message!(
-                    "failed to get a Google token",
-                    cause = error,
-                    help = "{help}",
-                    help = "{RESTART_AFTER_LOGIN}"
-                )
-                .to_string(),
-            )
+            Error::Failed(needing_login(message!(
+                "failed to get a Google token",
+                cause = error,
+                help = "{help}"
+            )))
         })?;
 
         *current = Some(credentials);
@@ -233,7 +226,7 @@ fn prepare_tls() -> Result<()> {
     let _ = rustls::crypto::ring::default_provider().install_default();
     if rustls_native_certs::load_native_certs().certs.is_empty() {
         let message = "no CA certificates found (install ca-certificates, or set SSL_CERT_FILE)";
-        return Err(Error::Failed(message.to_owned()));
+        return Err(Error::Failed(message.into()));
     }
     Ok(())
 }
@@ -263,7 +256,7 @@ fn explain(error: &(dyn std::error::Error + 'static), file: &Value) -> Error {
             }
         })
         .collect();
-    Error::Failed(secrets.sanitize(&words.join(" ")))
+    Error::Failed(secrets.sanitize(&words.join(" ")).into())
 }
 
 fn looks_like_token(word: &str) -> bool {

@@ -111,17 +111,13 @@ impl TokenSource for Impersonation {
                 Some(token) if response.status.is_success() => {
                     Ok((token.access_token.into(), expiry))
                 }
-                _ => Err(Error::Failed(
-                    message!(
-                        "failed to impersonate {} with {}",
-                        self.account,
-                        self.source.identity(),
-                        cause = response.summary(),
-                        help =
-                            "the caller needs roles/iam.serviceAccountTokenCreator on that account"
-                    )
-                    .to_string(),
-                )),
+                _ => Err(Error::Failed(message!(
+                    "failed to impersonate {} with {}",
+                    self.account,
+                    self.source.identity(),
+                    cause = response.summary(),
+                    help = "the caller needs roles/iam.serviceAccountTokenCreator on that account"
+                ))),
             }
         })
     }

@@ -3,6 +3,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::sync::Arc;
 use std::time::Duration;
 
+use keyhost_secrets::message::Message;
 use keyhost_test_support::give_away;
 use parking_lot::Mutex;
 
@@ -29,7 +30,7 @@ impl Fixture {
 
     fn cache(&self) -> Cache {
         let warnings = Arc::clone(&self.warnings);
-        let warn = Box::new(move |text: &str| warnings.lock().push(text.to_owned()));
+        let warn = Box::new(move |warning: &Message| warnings.lock().push(warning.to_string()));
         Cache::new(self.directory.path().join("cache"), warn)
     }
 

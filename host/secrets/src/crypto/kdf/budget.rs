@@ -5,6 +5,7 @@ use std::env;
 use std::sync::LazyLock;
 
 use parking_lot::{Condvar, Mutex};
+use serde::{Deserialize, Serialize};
 
 use crate::message::{Explain, Message, message};
 
@@ -15,7 +16,7 @@ const VARIABLE: &str = "KEYHOST_KDF_MEMORY_MIB";
 const DEFAULT_MIB: u32 = 256;
 
 /// A derivation cannot reserve its memory.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 #[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum BudgetError {

@@ -15,7 +15,7 @@ use keyhost_compliance::check::Outcome;
 use keyhost_config::components::ComponentConfig;
 use keyhost_oci::{Artifact, Credentials};
 use keyhost_policy::kind::PluginKind;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, command, message};
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text;
 
@@ -90,7 +90,7 @@ fn downloaded_cases(
         message!(
             "cannot download the {release} release's case file for the upgrade check, so nothing was added",
             cause = error,
-            help = "try again; otherwise pass --skip-upgrade-check, then run `keyhost status` before you commit"
+            help = "try again; otherwise pass --skip-upgrade-check, then run `{}` before you commit", command!("status")
         )
     })
 }
@@ -110,7 +110,8 @@ pub(super) fn check_earlier_values(command: &Add, upgrade: &Upgrade) -> anyhow::
         message!(
             "the new release cannot read data that was written under an earlier grant, so nothing was added",
             causes = &upgrade.lost_values,
-            help = "run `keyhost rekey`, then delete that grant; if it is another workspace's, pass --skip-upgrade-check"
+            help = "run `{}`, then delete that grant; if it is another workspace's, pass --skip-upgrade-check",
+            command!("rekey")
         )
     );
     Ok(())
@@ -216,7 +217,7 @@ fn compare_releases(
             message!(
                 "cannot read a case file for the upgrade check, so nothing was added",
                 cause = error.to_string(),
-                help = "the file may need a newer keyhost; otherwise pass --skip-upgrade-check, then run `keyhost status` before you commit"
+                help = "the file may need a newer keyhost; otherwise pass --skip-upgrade-check, then run `{}` before you commit", command!("status")
             )
         })?;
     }
@@ -303,7 +304,8 @@ fn judge_upgrade(
                 "this release cannot read the metadata of the installed one, so nothing was added",
                 causes = causes,
                 help = "to undo an upgrade that has not encrypted anything yet, run `git revert` on its commit",
-                help = "otherwise add this release with another --name, keep \"{name}\" as a fallback and run `keyhost rekey`; see docs/reference/components.md#rolling-back"
+                help = "otherwise add this release with another --name, keep \"{name}\" as a fallback and run `{}`; see docs/reference/components.md#rolling-back",
+                command!("rekey")
             ))
         }
         Outcome::Skipped(reason) | Outcome::NotApplicable(reason) => {
@@ -319,7 +321,8 @@ fn judge_upgrade(
                 bail!(message!(
                     "{message}, so nothing was added",
                     cause = reason,
-                    help = "pass --skip-upgrade-check, then run `keyhost status` before you commit"
+                    help = "pass --skip-upgrade-check, then run `{}` before you commit",
+                    command!("status")
                 ));
             }
             stderr::warning(&message!("{message}: {reason}"));

@@ -103,9 +103,9 @@ impl KeyProviders<'_> {
         }
 
         if let Some(remote) = &self.remote
-            && let Some(text) = remote.odd_passphrase(address)?
+            && let Some(oddity) = remote.odd_passphrase(address)?
         {
-            return Ok((!text.is_empty()).then(|| Message::parse(&text)));
+            return Ok(oddity);
         }
 
         self.keys.odd_passphrases.get_or_try_insert(address, || {

@@ -6,6 +6,7 @@
 //! long prefix, or must cover the whole value.
 
 use keyhost_config::Config;
+use keyhost_secrets::message::{advice, command};
 
 use super::passphrase::passphrases;
 use crate::error::Result;
@@ -63,7 +64,7 @@ pub(crate) fn refuse(config: &Config, chain: &Chain<'_>) -> Result<()> {
             format!("`{name}` is an unresolved {form} reference, which cannot encrypt new data");
         return Err(config
             .attribute_error(&node.address, name, message)
-            .help("supply the secret that it names; if data is already encrypted with the reference, keep that in a fallback method, and run `keyhost rekey`")
+            .help(advice!("supply the secret that it names; if data is already encrypted with the reference, keep that in a fallback method, and run `{}`", command!("rekey")))
             .into());
     }
     Ok(())

@@ -112,7 +112,7 @@ fn replay(
             }
             Ok(response) if differ(&response.key, &original.key) => Err(Error::Native {
                 address: node.address.clone(),
-                cause: Failed(DIFFERENT_KEY.to_owned()),
+                cause: Failed(DIFFERENT_KEY.into()),
             }),
             response => response,
         }
@@ -169,7 +169,6 @@ fn breach(address: &Address, cause: Message) -> Error {
         breach: message!(
             "the new key cannot be re-derived from its metadata",
             cause = cause
-        )
-        .to_string(),
+        ),
     }
 }

@@ -3,6 +3,7 @@
 use keyhost_secrets::crypto::CryptoError;
 use keyhost_secrets::crypto::kdf::{Kdf, MINIMUM_ITERATIONS, Shortfall};
 use keyhost_secrets::message::{Explain, Message, message};
+use serde::{Deserialize, Serialize};
 
 /// The minimum length in bytes of an encryption key, of its salt, and of any input of a derivation.
 pub(crate) const MINIMUM_LENGTH: usize = 16;
@@ -11,7 +12,7 @@ pub(crate) const MINIMUM_LENGTH: usize = 16;
 pub(crate) const GRANT_CHOOSE_KEYS: &str = "if you trust the component to supply its own keys, add the line `choose_keys = true` to its `grants` block";
 
 /// Why an attacker could know or guess a key.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Weakness {
     /// The key is too short.
@@ -105,7 +106,7 @@ impl Weakness {
 }
 
 /// Why a key or a secret string cannot be computed.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 #[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum KeyError {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use keyhost_config::reference::Address;
 use keyhost_sandbox::plugins::error::CallError;
+use keyhost_secrets::message::message;
 use keyhost_secrets::sha256::Digest;
 use serde_json::{Map, Value};
 
@@ -61,7 +62,7 @@ impl Provider for ComponentProvider {
         {
             return Err(Error::Contract {
                 address: self.address.clone(),
-                breach: KEY_IN_METADATA.to_owned(),
+                breach: KEY_IN_METADATA.into(),
             });
         }
 
@@ -142,7 +143,7 @@ impl ComponentProvider {
             Ok(()) => Ok(text),
             Err(cause) => Err(Error::Contract {
                 address: self.address.clone(),
-                breach: format!("invalid result: {cause}"),
+                breach: message!("invalid result: {cause}"),
             }),
         }
     }

@@ -11,7 +11,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use keyhost_native::{Error, KeyProvider, NewKey, Result, Settings};
 use keyhost_policy::descriptor::{Attribute, AttributeType};
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text;
@@ -59,17 +59,14 @@ pub(crate) fn configure(settings: Settings) -> Result<Box<dyn KeyProvider>> {
     let program = words
         .next()
         .filter(|program| !program.is_empty())
-        .ok_or_else(|| Error::Configuration("`command` must start with a program".to_owned()))?;
+        .ok_or_else(|| Error::Configuration("`command` must start with a program".into()))?;
 
     let depth = env::var(DEPTH_VARIABLE).map_or(0, |depth| depth.parse().unwrap_or(0));
     if depth >= MAXIMUM_DEPTH {
-        return Err(Error::Configuration(
-            message!(
-                "external key providers are nested more than {MAXIMUM_DEPTH} deep",
-                help = "check whether `command` asks keyhost for this same provider"
-            )
-            .to_string(),
-        ));
+        return Err(Error::Configuration(message!(
+            "external key providers are nested more than {MAXIMUM_DEPTH} deep",
+            help = "check whether `command` asks keyhost for this same provider"
+        )));
     }
 
     Ok(Box::new(External {
@@ -98,7 +95,7 @@ impl KeyProvider for External {
                 "{KEY_IN_METADATA}",
                 help = "change the program so that it leaves the key out of `external_data`"
             );
-            return Err(Error::Failed(message.to_string()));
+            return Err(Error::Failed(message));
         }
 
         Ok(NewKey {
@@ -130,7 +127,7 @@ impl External {
         // Scripts may rely on OpenTofu's formatting, so reproduce it: one line, no spaces, sorted
         // fields.
         let mut data: serde_json::Value = serde_json::from_str(external_data)
-            .map_err(|error| Error::Metadata(error.to_string()))?;
+            .map_err(|error| Error::Metadata(Message::new(error)))?;
         data.sort_all_objects();
 
         // Without metadata, send a bare `null`, as OpenTofu does since 1.12. Older programs can
@@ -144,12 +141,12 @@ impl External {
                     | ProgramError::FailedWithoutTerminal(..)
                     | ProgramError::Invalid(..),
                 ) => {}
-                Err(error) => return Err(Error::Failed(error.to_string())),
+                Err(error) => return Err(Error::Failed(error.explain())),
             }
         }
 
         self.run(&format!("{{\"external_data\":{data}}}"))
-            .map_err(|error| Error::Failed(error.to_string()))
+            .map_err(|error| Error::Failed(error.explain()))
     }
 
     fn run(&self, request: &str) -> std::result::Result<Response, ProgramError> {
@@ -169,7 +166,7 @@ impl External {
 
     fn missing(&self, field: &str) -> Error {
         let program = shown_text::path(&self.program);
-        Error::Failed(format!("the program {program} returned no {field}"))
+        Error::Failed(message!("the program {program} returned no {field}"))
     }
 }
 

@@ -7,7 +7,7 @@ use std::slice;
 
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Advice, Message, advice, message};
 
 use super::{plain_variables, writer};
 use crate::keys::key_provider::KeyProviders;
@@ -40,8 +40,8 @@ pub(crate) fn constant_variable_advice(providers: &KeyProviders<'_>, name: &str)
 }
 
 /// How to rekey, if a command's value for the variable `name` would select the keys.
-pub(crate) fn before_rekey(providers: &KeyProviders<'_>, name: &str) -> String {
-    format!(
+pub(crate) fn before_rekey(providers: &KeyProviders<'_>, name: &str) -> Advice {
+    advice!(
         "var.{name} selects the key, so rekey one state at a time, with `--var {name}=VALUE`; for many states, {SELECT_BY_STATE}; {}",
         constant_variable_advice(providers, name)
     )

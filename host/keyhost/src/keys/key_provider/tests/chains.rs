@@ -45,11 +45,11 @@ struct PublicKeys;
 
 impl KeyProvider for PublicKeys {
     fn new_key(&self) -> Result<NewKey, ProviderError> {
-        Err(ProviderError::Failed("no key is needed".to_owned()))
+        Err(ProviderError::Failed("no key is needed".into()))
     }
 
     fn stored_key(&self, _: &str) -> Result<Secret, ProviderError> {
-        Err(ProviderError::Failed("no key is needed".to_owned()))
+        Err(ProviderError::Failed("no key is needed".into()))
     }
 
     fn explain(&self) -> String {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use keyhost_config::reference::Address;
 use keyhost_config::source::Source;
 use keyhost_config::syntax::Syntax;
+use keyhost_secrets::message::Message;
 
 use crate::error::{Error, Result};
 use crate::keys::key_provider::metadata::StoredMetadata;
@@ -33,7 +34,7 @@ impl RemoteKeys for DecliningAgent {
         Ok(None)
     }
 
-    fn odd_passphrase(&self, _: &Address) -> Result<Option<String>> {
+    fn odd_passphrase(&self, _: &Address) -> Result<Option<Option<Message>>> {
         Ok(None)
     }
 

@@ -20,7 +20,8 @@ fn key() -> Secret {
 }
 
 fn call(script: &str) -> Result<String, String> {
-    let response = run(&shell(script), Some(&key()), b"payload")?;
+    let response =
+        run(&shell(script), Some(&key()), b"payload").map_err(|error| error.to_string())?;
     Ok(String::from_utf8(response.expose().to_vec()).expect("UTF-8"))
 }
 
@@ -132,10 +133,12 @@ fn a_missing_program_is_named_without_its_arguments() {
     let command = vec!["/nowhere/program".to_owned(), "--token=x".to_owned()];
     let message = run(&command, None, b"x").expect_err("missing");
     assert!(
-        message.starts_with("failed to run the program /nowhere/program"),
+        message
+            .to_string()
+            .starts_with("failed to run the program /nowhere/program"),
         "{message}"
     );
-    assert!(!message.contains("token"), "{message}");
+    assert!(!message.to_string().contains("token"), "{message}");
     assert!(run(&[String::new()], None, b"x").is_err());
 }
 
@@ -185,7 +188,7 @@ fn a_hanging_program_is_killed_and_reaped() {
             let stopped = format!(
                 "the program sh timed out after {seconds} seconds\nhelp: check whether it is waiting for input"
             );
-            assert_eq!(result.expect_err(hang), stopped, "{hang}");
+            assert_eq!(result.expect_err(hang), stopped.into(), "{hang}");
             if let Ok(pid) = fs::read_to_string(&file).unwrap_or_default().trim().parse() {
                 break rustix::process::Pid::from_raw(pid);
             }

@@ -52,10 +52,11 @@ fn only_an_age_member_with_edited_recipients_is_reported() {
         })
     };
     *checkout.kms.service.lock() = "another server".to_owned();
-    assert_eq!(problems(), [""; 0]);
+    assert_eq!(problems(), []);
     checkout.write("operators", BOB);
     let problems = problems();
-    let is_reported = matches!(&problems[..], [it] if it.contains("key_provider.age.operators"));
+    let is_reported =
+        matches!(&problems[..], [it] if it.to_string().contains("key_provider.age.operators"));
     assert!(is_reported, "{problems:?}");
 }
 

@@ -101,7 +101,7 @@ fn only_a_header_with_another_version_number_suggests_upgrading_keyhost() {
             .err()
             .expect("refused");
         assert_eq!(
-            error.explain().advice() == ["upgrade keyhost"],
+            error.explain().advice() == ["upgrade keyhost".into()],
             is_version,
             "{header}"
         );

@@ -62,8 +62,11 @@ fn a_failed_unlock_gives_one_reason_for_the_private_keys_and_one_for_each_provid
     let [keys, kms] = &reasons[..] else {
         panic!("{reasons:?}");
     };
-    assert!(keys.contains("identity"), "{keys}");
-    assert!(kms.starts_with(KMS) && kms.contains("it is down"), "{kms}");
+    assert!(keys.to_string().contains("identity"), "{keys}");
+    assert!(
+        kms.to_string().starts_with(KMS) && kms.to_string().contains("it is down"),
+        "{kms}"
+    );
 }
 
 #[test]

@@ -7,6 +7,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use keyhost_native::Settings;
 use keyhost_policy::duration;
 use keyhost_secrets::crypto::random;
+use keyhost_secrets::message::Explain;
 use ring::signature::{self, RsaEncoding};
 use serde_json::{Map, Value, json};
 
@@ -137,7 +138,7 @@ fn private_key(jwt: &Object<'_>, settings: &Settings) -> Result<RsaKey, Error> {
 
 /// A random UUID (RFC 9562, version 4).
 fn uuid() -> Result<String, Error> {
-    let mut bytes = random::bytes(16).map_err(|error| Error::Transport(error.to_string()))?;
+    let mut bytes = random::bytes(16).map_err(|error| Error::Transport(error.explain()))?;
     bytes[6] = bytes[6] & 0x0f | 0x40;
     bytes[8] = bytes[8] & 0x3f | 0x80;
     Ok([0..4, 4..6, 6..8, 8..10, 10..16]

@@ -16,7 +16,7 @@ impl<'a> Object<'a> {
     pub(super) fn new(path: &'a str, value: &'a Value, known: &[&str]) -> Result<Self, Error> {
         let map = value
             .as_object()
-            .ok_or_else(|| Error::Configuration(format!("`{path}` must be an object")))?;
+            .ok_or_else(|| Error::Configuration(message!("`{path}` must be an object")))?;
 
         if let Some(name) = map.keys().find(|name| !known.contains(&name.as_str())) {
             let message = message!(
@@ -25,7 +25,7 @@ impl<'a> Object<'a> {
                 help = "its attributes are {}",
                 known.join(", ")
             );
-            return Err(Error::Configuration(message.to_string()));
+            return Err(Error::Configuration(message));
         }
         Ok(Self { path, map })
     }
@@ -80,6 +80,6 @@ impl<'a> Object<'a> {
     }
 
     pub(super) fn invalid(&self, name: &str, cause: &str) -> Error {
-        Error::Configuration(format!("`{}.{name}` {cause}", self.path))
+        Error::Configuration(message!("`{}.{name}` {cause}", self.path))
     }
 }

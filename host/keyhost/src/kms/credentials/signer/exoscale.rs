@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use keyhost_native::Settings;
 use keyhost_secrets::crypto::encoding::{Encoding, encode};
 use keyhost_secrets::crypto::{HashFunction, mac};
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::secret::Secret;
 use url::Url;
 
@@ -56,7 +56,7 @@ impl ApiKey {
                 "no complete Exoscale credentials",
                 help = "set both `api_key` and `api_secret`, or both EXOSCALE_API_KEY and EXOSCALE_API_SECRET"
             );
-            return Err(Error::Configuration(message.to_string()));
+            return Err(Error::Configuration(message));
         };
         Ok(Self {
             key: Secret::from(key.expose().trim_ascii()),
@@ -77,7 +77,7 @@ impl ApiKey {
         let end = format!("\n\n\n{expires}");
         let message = Secret::new([start.as_bytes(), body, end.as_bytes()].concat());
         let signature = mac::hmac(&self.secret, message.expose(), HashFunction::Sha256)
-            .map_err(|error| Error::Transport(error.to_string()))?;
+            .map_err(|error| Error::Transport(error.explain()))?;
         let signature = encode(&Secret::new(signature), Encoding::Base64);
 
         let middle = format!(",expires={expires},signature=");

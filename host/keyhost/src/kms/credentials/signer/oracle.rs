@@ -237,5 +237,5 @@ fn read_key(settings: &Settings, name: &str, path: &str) -> Result<RsaKey, Error
 }
 
 fn invalid(message: String) -> Error {
-    Error::Configuration(message)
+    Error::Configuration(message.into())
 }

@@ -198,7 +198,7 @@ fn jwe_header(fields: &[(String, String)]) -> Result<Vec<(String, String)>, Erro
 
     let json = URL_SAFE_NO_PAD.decode(encoded).unwrap_or_default();
     let mut json = serde_json::Deserializer::from_slice(&json);
-    let invalid = |_| Error::Metadata("`protected` is not a JWE header".to_owned());
+    let invalid = |_| Error::Metadata("`protected` is not a JWE header".into());
     let members = json.deserialize_map(AllMembers).map_err(invalid)?;
     json.end().map_err(invalid)?;
     Ok(members)

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use keyhost_config::module_values::declares;
 use keyhost_config::origin::Origin;
 use keyhost_config::reference::Address;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, command, message};
 
 use super::{Comparison, Difference, RENAME, Tofu};
 use crate::keys::key_provider::selection;
@@ -97,7 +97,7 @@ impl SharedVariable<'_> {
             Some(location) => message!(
                 "the module is initialized for the state in {location}, so ",
                 then = message,
-                help = "if you meant another state, first run `keyhost exec -- tofu init -reconfigure` with its backend settings; only if you meant this one, give tofu its variables file instead; {BY_WORKSPACE}"
+                help = "if you meant another state, first run `{}` with its backend settings; only if you meant this one, give tofu its variables file instead; {BY_WORKSPACE}", command!("exec -- tofu init -reconfigure")
             ),
             None => message.help(format!(
                 "remove tofu's value, because the `var_files` set var.{} for each location; {BY_WORKSPACE}",
@@ -136,7 +136,7 @@ impl SharedVariable<'_> {
             return is_recovery.then(|| {
                 message!(
                     "keyhost has var.{name} from {own}, and cannot see tofu's value",
-                    help = "first recover the state with `keyhost rekey`, then run this command without --recovery-identity"
+                    help = "first recover the state with `{}`, then run this command without --recovery-identity", command!("rekey")
                 )
             });
         }

@@ -12,7 +12,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{advice, command, message};
 use keyhost_secrets::shown_text;
 use zeroize::Zeroizing;
 
@@ -183,9 +183,10 @@ impl Module<'_> {
         if self.lists_other_workspaces()? {
             return Ok(());
         }
-        let cause = unconfirmed.clone().or_help(Some(
-            "give keyhost the module's variables with --var-file, and check that `keyhost exec -- tofu init` works there",
-        ));
+        let cause = unconfirmed.clone().or_help(Some(advice!(
+            "give keyhost the module's variables with --var-file, and check that `{}` works there",
+            command!("exec -- tofu init")
+        )));
         Err(TofuError::failed("cannot tell whether the state exists", cause).into())
     }
 
@@ -193,8 +194,9 @@ impl Module<'_> {
         let warning = message!(
             "tofu could not release the lock on the state in {}",
             self.location(workspace),
-            help = "if the next plan in {} reports that lock, pass its ID to `keyhost exec -- tofu force-unlock`",
-            module_name(self.location.site.source())
+            help = "if the next plan in {} reports that lock, pass its ID to `{}`",
+            module_name(self.location.site.source()),
+            command!("exec -- tofu force-unlock")
         );
         self.runner.agent().warn(&warning);
     }

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Explain, Message, command, message};
 use keyhost_secrets::shown_text;
 
 use super::errored;
@@ -22,7 +22,7 @@ pub enum Finding {
     /// This backup is not encrypted.
     UnencryptedBackup(PathBuf),
     /// A state or plan cannot be decrypted, for the given reason.
-    Unreadable(String),
+    Unreadable(Message),
     /// The command has just left an encrypted `errored.tfstate` in this directory, which can be pushed.
     ErroredState(PathBuf),
     /// The module's own `encryption` block has this fallback, which applies under keyhost too.
@@ -80,18 +80,20 @@ impl Finding {
                 message!(
                     "{} is not encrypted yet",
                     shown(path),
-                    help = "encrypt it with `keyhost rekey --migrate-from unencrypted`"
+                    help = "encrypt it with `{}`",
+                    command!("rekey --migrate-from unencrypted")
                 )
             }
             Self::PossiblyUnencryptedBackend(_) => message!(
                 "the state in the backend is not encrypted",
-                help = "if it has never been encrypted, run `keyhost rekey --migrate-from unencrypted`; with Terragrunt, do so for its dependencies too"
+                help = "if it has never been encrypted, run `{}`; with Terragrunt, do so for its dependencies too",
+                command!("rekey --migrate-from unencrypted")
             ),
             Self::UnencryptedBackup(path) => message!(
                 "{} is still unencrypted",
                 shown(path),
-                help = "delete it, or run `keyhost state encrypt --in-place {}`",
-                file(path)
+                help = "delete it, or run `{}`",
+                command!("state encrypt --in-place {}", file(path))
             ),
             Self::UnencryptedTestState(path) => message!(
                 "{} is not encrypted, because `tofu test` ignores all encryption settings",
@@ -102,7 +104,7 @@ impl Finding {
                 message!("the state in {} is not encrypted", module_name(module))
                     .help(neighbour::advice(module))
             }
-            Self::Unreadable(text) => Message::parse(text),
+            Self::Unreadable(text) => text.clone(),
             Self::DamagedState(message) => message.clone(),
             Self::PlaintextBackend(kind) => {
                 UnitError::PlaintextBackend { kind: kind.clone() }.explain()
@@ -114,7 +116,8 @@ impl Finding {
                 message!(
                     "{} is encrypted, and `tofu state push` accepts only unencrypted input",
                     shown(&path),
-                    help = "once the backend works again, run `keyhost state decrypt {file} | keyhost exec -- {tofu} state push -`, and then delete that file",
+                    help = "once the backend works again, run `{}`, and then delete that file",
+                    command!("state decrypt {file}").pipe(command!("exec -- {tofu} state push -")),
                     help = "if the state is still locked, it first needs a `force-unlock`; see docs/guide/recovery.md#the-backend-is-down"
                 )
             }
@@ -137,7 +140,9 @@ impl Finding {
                 message!(
                     "{} is encrypted, and `tofu state push` accepts only unencrypted input",
                     shown(&path),
-                    help = "run `keyhost state decrypt {file} | keyhost exec -- {tofu} state push{force} -`"
+                    help = "run `{}`",
+                    command!("state decrypt {file}")
+                        .pipe(command!("exec -- {tofu} state push{force} -"))
                 )
             }
             Self::ModuleFallback(method) => message!(

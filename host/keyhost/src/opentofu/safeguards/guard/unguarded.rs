@@ -11,7 +11,7 @@ use keyhost_config::lookup::relative;
 use keyhost_config::module::guard_files;
 use keyhost_config::outline::{Outline, files_with_encryption};
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, command, message};
 
 use super::{FILE_NAME, has_other_settings, has_outside_comments, is_active, own_method};
 use crate::opentofu::agent::Agent;
@@ -120,7 +120,8 @@ impl Unguarded {
             Self::OtherSettings(file) => message!(
                 "{} does not stop both tofu and Terraform, and has other settings",
                 shown(file),
-                help = "move those to another file, delete this one, and run `keyhost init`"
+                help = "move those to another file, delete this one, and run `{}`",
+                command!("init")
             ),
             Self::HiddenBlock(file) => message!(
                 "Terraform ignores the `encryption` block in {}, and would write an unencrypted state",

@@ -19,7 +19,7 @@ use keyhost_config::lookup::{FILE_NAME, relative_to};
 use keyhost_config::outline::{Outline, OwnMethod};
 use keyhost_config::target::TargetName;
 use keyhost_config::template::quote;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Advice, Explain, Message, Need, advice, command, message};
 use keyhost_secrets::shown_text::{self, sanitize};
 
 use super::kind_of_data;
@@ -74,7 +74,7 @@ impl Undecryptable<'_> {
                 activity.refusals.other_key = self.has_other_key();
             }
         });
-        let event = EventKind::Failed(message.to_string());
+        let event = EventKind::Failed(message.clone());
         agent.journal.emit(caller, &call.target, event);
         failure(message)
     }
@@ -100,7 +100,7 @@ impl Undecryptable<'_> {
             }
             // `tofu` never shows keyhost the metadata of its built-in key providers.
             TargetName::Remote(_) if self.causes.is_empty() => message
-                .help("if the other module has moved from OpenTofu's own encryption to keyhost, run `keyhost rekey --migrate-from opentofu DIRECTORY` on it")
+                .help(advice!("if the other module has moved from OpenTofu's own encryption to keyhost, run `{}` on it", command!("rekey --migrate-from opentofu DIRECTORY")))
                 .help("if it does not use keyhost, put its key provider, its method and a `remote_state_data_source` block in the reading module's `encryption` block"),
             // The empty name stands for the `default` of `remote_state_data_sources`.
             TargetName::Remote(name) if name.is_empty() => self.for_unnamed_source(message),
@@ -140,7 +140,7 @@ impl Undecryptable<'_> {
                 TeamError::UnknownGeneration { .. } | TeamError::NewerGeneration { .. },
             ) => false,
             Error::Team(_) | Error::Config(_) => true,
-            other => other.needs_login(),
+            other => other.explain().needs(Need::Login),
         })
     }
 
@@ -263,7 +263,7 @@ impl Undecryptable<'_> {
         }
         // keyhost got no metadata, and `tofu` never sends that of its built-in key providers.
         if self.causes.is_empty() {
-            return message.or_help(Some("run `keyhost rekey --migrate-from opentofu` if OpenTofu encrypted it with the same settings, or `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module"));
+            return message.or_help(Some(advice!("run `{}` if OpenTofu encrypted it with the same settings, or `{}` for a method of the module", command!("rekey --migrate-from opentofu"), command!("rekey --migrate-from method.TYPE.NAME"))));
         }
         self.for_wrong_key(message)
     }
@@ -278,7 +278,7 @@ impl Undecryptable<'_> {
             return message;
         }
 
-        message.help("if the state still has the key of a parent directory, another workspace or other variables, run `keyhost rekey --migrate-from parent`")
+        message.help(advice!("if the state still has the key of a parent directory, another workspace or other variables, run `{}`", command!("rekey --migrate-from parent")))
     }
 
     fn for_wrong_key(&self, message: Message) -> Message {
@@ -295,7 +295,7 @@ impl Undecryptable<'_> {
             return message.help("the key file has this state's key, so the state or the method's `aad` has changed; see docs/guide/recovery.md#a-damaged-state");
         }
 
-        let message = message.help("check the passphrase or key; if it was changed, add the old method as a fallback, or run `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module");
+        let message = message.help(advice!("check the passphrase or key; if it was changed, add the old method as a fallback, or run `{}` for a method of the module", command!("rekey --migrate-from method.TYPE.NAME")));
 
         // A method that got a key cannot tell whether that key is wrong or the data is damaged.
         if !self.has_tried_key() {
@@ -358,15 +358,16 @@ impl Undecryptable<'_> {
 
     /// The advice if the state has a team key and the configuration has none, as when the result of
     /// `keyhost team convert` was never committed. It needs keyhost's kept copy of the key file.
-    fn lost_conversion(&self) -> Option<String> {
+    fn lost_conversion(&self) -> Option<Advice> {
         let generation = self.candidates.iter().find_map(GenerationRef::of)?;
         if self.session.has_team() {
             return None;
         }
 
         let copy = KeptCopy::with(&generation).filter(|copy| copy.has_lost(&generation))?;
-        Some(format!(
-            "the state has a team key, so update your checkout; if that key was never committed, run `keyhost team convert`, then `{}`",
+        Some(advice!(
+            "the state has a team key, so update your checkout; if that key was never committed, run `{}`, then `{}`",
+            command!("team convert"),
             copy.restore_command(&self.session.path().with_extension("team"))
         ))
     }
@@ -381,8 +382,12 @@ impl Undecryptable<'_> {
         let config_directory = self.session.identity().parent()?;
         let above = config_directory.parent()?;
         let (_, owner) = self.file_with(&generation, |directory| above.starts_with(directory))?;
-        Some(owner.help(format!("if you moved the module or gave it its own key, run `keyhost rekey --migrate-from parent {}`",
-            argument(self.resolved.unit.site.source())
+        Some(owner.help(advice!(
+            "if you moved the module or gave it its own key, run `{}`",
+            command!(
+                "rekey --migrate-from parent {}",
+                argument(self.resolved.unit.site.source())
+            )
         )))
     }
 
@@ -431,18 +436,19 @@ impl Undecryptable<'_> {
         let (file, owner) = self.file_with(&generation, is_selected)?;
 
         if file.parent() != Some(own) && file.with_file_name(FILE_NAME).is_file() {
-            return Some(owner.help(format!(
-                "if you moved the module, run `keyhost rekey --migrate-from {} {}`",
-                argument(&file),
-                argument(module)
+            return Some(owner.help(advice!(
+                "if you moved the module, run `{}`",
+                command!(
+                    "rekey --migrate-from {} {}",
+                    argument(&file),
+                    argument(module)
+                )
             )));
         }
 
         let from_config = relative_to(&canonical(self.session.path().parent()?), &file);
         let literal = |text: &str| quote(&sanitize(text));
-        Some(owner.help(format!("if you moved the module or changed its key file, add a `key_provider \"team\"` block with `file = {}` and `encrypted_metadata_alias = {}`, and make its method the state's fallback until you have run `keyhost rekey`",
-            literal(&from_config.to_string_lossy()),
-            literal(alias)
+        Some(owner.help(advice!("if you moved the module or changed its key file, add a `key_provider \"team\"` block with `file = {}` and `encrypted_metadata_alias = {}`, and make its method the state's fallback until you have run `{}`", literal(&from_config.to_string_lossy()), literal(alias), command!("rekey")
         )))
     }
 }

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, command, message};
 use serde_json::Value;
 
 use super::destination::DIGEST_LENGTH;
@@ -94,8 +94,8 @@ impl Text {
                 }
                 return Err(message!(
                     ":{number}: the list has a merge conflict",
-                    help =
-                        "run `keyhost init` in its directory, which keeps the lines of both sides"
+                    help = "run `{}` in its directory, which keeps the lines of both sides",
+                    command!("init")
                 ));
             }
 

@@ -10,7 +10,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{advice, command, message};
 use keyhost_secrets::shown_text;
 
 use crate::error::Result;
@@ -175,7 +175,10 @@ fn keys_of(
             shown_text::path(name.as_ref())
         )
         .or_help(suggest_names(name, known).as_deref())
-        .help("check the name with `keyhost team list`, or pass the person's public key");
+        .help(advice!(
+            "check the name with `{}`, or pass the person's public key",
+            command!("team list")
+        ));
         return Err(refused(message));
     }
 

@@ -7,7 +7,7 @@
 use std::cell::LazyCell;
 use std::path::{Path, PathBuf};
 
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, advice, command, message};
 
 use super::Retirement;
 use crate::keys::team::metadata::GenerationRef;
@@ -101,8 +101,8 @@ impl Retirement<'_> {
         Some(message!(
             "{} may need a fallback, and a plain `rekey` does not cover that file",
             shown(path),
-            help = "run `keyhost state rotate {}`; if the file is only a backup, delete it or {}",
-            argument(path),
+            help = "run `{}`; if the file is only a backup, delete it or {}",
+            command!("state rotate {}", argument(path)),
             Suggestion::new(&declared, &module).exclude_file(path)
         ))
     }
@@ -135,7 +135,8 @@ impl Retirement<'_> {
         let declared = lookup.declared(&directory).unwrap_or_default();
         let blocker = message!(
             "{name} uses generation {generation}, and a plain `rekey` does not cover that file",
-            help = "run `keyhost {command}`; if the file is only a backup, delete it or {}",
+            help = "run `{}`; if the file is only a backup, delete it or {}",
+            command!("{command}"),
             Suggestion::new(&declared, &directory).exclude_file(path)
         );
 
@@ -145,7 +146,7 @@ impl Retirement<'_> {
             .declared(&canonical(Path::new("")))
             .unwrap_or_default();
         if self.key.varies() && here.locations.iter().any(|one| !one.var_files.is_empty()) {
-            return blocker.help("before you rotate a file here, run `keyhost exec -- tofu init -reconfigure` with the backend settings of this key's environment");
+            return blocker.help(advice!("before you rotate a file here, run `{}` with the backend settings of this key's environment", command!("exec -- tofu init -reconfigure")));
         }
         blocker
     }

@@ -12,7 +12,7 @@
 use std::path::Path;
 
 use keyhost_config::workspace;
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Advice, Explain, Message, advice, command, message};
 use keyhost_secrets::shown_text::sanitize;
 
 use super::Retirement;
@@ -38,7 +38,7 @@ impl Retirement<'_> {
         &mut self,
         inventory: &mut Inventory<'_>,
         entry: Entry,
-        complete: impl Fn(&str) -> String,
+        complete: impl Fn(Advice) -> Advice,
     ) {
         if matches!(entry.verdict, Verdict::Skipped(_)) && entry.gaps.is_empty() {
             return;
@@ -211,7 +211,7 @@ fn failure_blocker(
     error: &Error,
     name: &str,
     source: &Path,
-    complete: impl Fn(&str) -> String,
+    complete: impl Fn(Advice) -> Advice,
 ) -> Message {
     let plain = message!("{name}: ", then = error).or_help(error.help());
     if !error.may_suggest_team_command() {
@@ -221,7 +221,8 @@ fn failure_blocker(
     // The error may be about another key file than the one that this command's options select, so
     // a suggested `team` command could act on the wrong file.
     let module = argument(source);
-    plain.without_help().help(format!(
-        "run `keyhost status {module}`, and follow its advice"
+    plain.without_help().help(advice!(
+        "run `{}`, and follow its advice",
+        command!("status {module}")
     ))
 }

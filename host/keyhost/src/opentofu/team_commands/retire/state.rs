@@ -15,7 +15,7 @@
 use std::path::Path;
 
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, advice, command, message};
 
 use super::{Retirement, recovery_advice};
 use crate::error::Result;
@@ -77,7 +77,7 @@ impl Retirement<'_> {
             self.blockers.push(message!(
                 "{name}: its state uses generation {generation}, but {} no longer encrypts states with this key",
                 shown(session.path()),
-                help = "restore the `state` block that used this key, then run `keyhost rekey`"
+                help = "restore the `state` block that used this key, then run `{}`", command!("rekey")
             ));
         }
     }
@@ -140,7 +140,8 @@ impl Retirement<'_> {
         {
             self.blockers.push(message!(
                 "{name}: it has not moved to its own key",
-                help = "run `keyhost rekey --migrate-from parent` there"
+                help = "run `{}` there",
+                command!("rekey --migrate-from parent")
             ));
         }
         Ok(())
@@ -184,13 +185,19 @@ impl Retirement<'_> {
 
     fn add_problems(&mut self, name: &str, status: &Status, directory: &Path) {
         for problem in &status.problems {
-            let problem = message!("{name}: ", then = Message::parse(problem));
+            let problem = message!("{name}: ", then = problem);
             let blocker = if status.is_retired() {
                 problem.without_help().help(recovery_advice(directory))
             } else if status.encrypted {
-                problem.or_help(Some("run `keyhost rekey` on these directories"))
+                problem.or_help(Some(advice!(
+                    "run `{}` on these directories",
+                    command!("rekey")
+                )))
             } else {
-                problem.help("review the state, then run `keyhost rekey --migrate-from unencrypted` on its directory")
+                problem.help(advice!(
+                    "review the state, then run `{}` on its directory",
+                    command!("rekey --migrate-from unencrypted")
+                ))
             };
             self.blockers.push(blocker);
         }
@@ -207,7 +214,8 @@ impl Retirement<'_> {
             self.add_fallback(message!(
                 "{config}: {}",
                 fallbacks::describe(&fallback),
-                help = "remove the fallback, as `keyhost team retire --remove-fallbacks` does in that file's directory"
+                help = "remove the fallback, as `{}` does in that file's directory",
+                command!("team retire --remove-fallbacks")
             ));
         }
     }

@@ -10,7 +10,7 @@ use keyhost_config::Config;
 use keyhost_config::origin::Origin;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::{message, shell_word};
+use keyhost_secrets::message::{Advice, advice, command, message, shell_word};
 
 use super::{DoubtKind, Doubts};
 use crate::keys::key_provider::KeyProviders;
@@ -54,7 +54,7 @@ impl Doubts {
                 "{OTHER_ENVIRONMENT}",
                 cause =
                     format!("var.{name} selects the key, and is not from that state's `var_files`"),
-                help = "{single}",
+                help = single,
                 help = "for many states, {SELECT_BY_STATE}; {constant}"
             );
             self.add(DoubtKind::Unknown(opaque.get(name).cloned()), message);
@@ -89,7 +89,7 @@ impl Doubts {
 
 impl Rewrite<'_> {
     /// How to rewrite this state alone, with an explicit value for each variable.
-    fn advice(&self, config: &Config, module: &Path) -> String {
+    fn advice(&self, config: &Config, module: &Path) -> Advice {
         let mut options = String::new();
         for name in self.variables {
             let value = match config.variable_origin(name) {
@@ -106,8 +106,8 @@ impl Rewrite<'_> {
 
         let Some(workspace) = self.workspace else {
             return match options.trim_start() {
-                "" => "pass one file at a time".to_owned(),
-                options => format!("pass one file at a time, with `{options}`"),
+                "" => "pass one file at a time".into(),
+                options => advice!("pass one file at a time, with `{options}`"),
             };
         };
 
@@ -120,10 +120,13 @@ impl Rewrite<'_> {
             ),
             _ => (String::new(), shown(module)),
         };
-        format!(
-            "if this state's value is right, run `keyhost rekey{options} --workspace {} {}`{place}",
-            shell_word(workspace),
-            shell_word(&module)
+        advice!(
+            "if this state's value is right, run `{}`{place}",
+            command!(
+                "rekey{options} --workspace {} {}",
+                shell_word(workspace),
+                shell_word(&module)
+            )
         )
     }
 }

@@ -187,9 +187,7 @@ impl Check<'_> {
 
         let is_own = |key: &NamedKey| self.person.has(&key.id());
         if !contents.recovery.is_empty() && contents.recovery.iter().all(is_own) {
-            self.add_manual_step(format!(
-                "Add another recovery key to {file} with `keyhost team add --recovery FILE`, or it will have none."
-            ));
+            self.add_manual_step(format!("Add another recovery key to {file} with `keyhost team add --recovery FILE`, or it will have none."));
             remove.push("--allow-no-recovery".to_owned());
         }
 
