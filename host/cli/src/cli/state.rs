@@ -70,7 +70,7 @@ pub(crate) struct Destination {
     /// Write to this file; a new file gets mode 600 [default: standard output]
     #[arg(long, short, value_name = "FILE", conflicts_with = "in_place")]
     pub(crate) output: Option<PathBuf>,
-    /// Replace the files, preserving their modes and owners
+    /// Replace the files; a decrypted file gets mode 600
     #[arg(long)]
     pub(crate) in_place: bool,
 }

@@ -30,7 +30,7 @@ use keyhost_config::syntax::Syntax;
 use keyhost_config::target::TargetName;
 use keyhost_config::template::quote;
 use keyhost_config::{Config, lookup};
-use keyhost_secrets::message::{Advice, Command, Message, advice, command, message, shell_word};
+use keyhost_secrets::message::{Advice, Message, advice, command, message, shell_word};
 
 use crate::advice::{self, CommandContext};
 use crate::cli::{Global, Guards, Init, InitPrint, Kdf, Search};

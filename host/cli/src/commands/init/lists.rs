@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use keyhost::tofu::Migration;
 use keyhost_config::lookup::relative;
-use keyhost_secrets::message::{Advice, Command};
+use keyhost_secrets::message::Advice;
 
 use super::gitignore::report_ignored;
 use crate::cli::Global;

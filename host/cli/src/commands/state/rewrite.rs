@@ -13,7 +13,7 @@ use keyhost::readers::Readers;
 use keyhost::state::Sealed;
 use keyhost::unit::StatePaths;
 use keyhost_config::Config;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::message;
 
 use super::Targets;
 use super::batch::{Batch, Bytes, with_bytes};

@@ -52,9 +52,14 @@ impl Inventory<'_> {
         }
 
         let mut modules = Vec::new();
+        let mut with_team_block = BTreeMap::new();
         for module in modules_with_states(&lookup, top) {
             let config = lookup.state_config(&module.source, None).ok().flatten();
-            if !config.is_some_and(|config| self.has_team_block(&config)) {
+            let has_team_block = |config| {
+                let known = with_team_block.entry(config);
+                *known.or_insert_with_key(|config: &PathBuf| self.has_team_block(config))
+            };
+            if !config.is_some_and(has_team_block) {
                 continue;
             }
 

@@ -8,19 +8,21 @@ use std::io::Write;
 use std::path::Path;
 use std::time::Duration;
 
+use keyhost_config::method::Method;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::secret::Secret;
+use parking_lot::Mutex;
 
 use super::local_copy::LocalCopy;
 use super::locked_state::LockedState;
 use super::{Goal, Intent};
 use crate::error::{Result, failure, plain_failure};
-use crate::keys::envelope::{Contents, Kind};
+use crate::keys::envelope::{Contents, EnvelopeError, Kind};
 use crate::keys::file::{Access, LockedFile};
 use crate::keys::key_provider::output::Output;
 use crate::keys::migration::OtherMethod;
-use crate::keys::state::StateEncryption;
+use crate::keys::state::{Sealed, StateEncryption};
 use crate::opentofu::encryption::decryption_keys;
 use crate::opentofu::runner::lock_wait::LockWait;
 use crate::opentofu::runner::module::Module;
@@ -28,6 +30,9 @@ use crate::opentofu::server::decrypt::decrypt_file;
 use crate::opentofu::state_resolution::backend::MAXIMUM_STATE_SIZE;
 use crate::opentofu::state_resolution::resolver::Unit;
 use crate::paths::shown;
+
+/// Workspaces are rekeyed in parallel, and each may take the backups of all.
+static ALL_BACKUPS: Mutex<()> = Mutex::new(());
 
 impl Module<'_> {
     /// Call this once the unit's state is verified. Describes each backup that is left as it was.
@@ -38,7 +43,9 @@ impl Module<'_> {
 
         let mut paths = unit.site.backend.backups_of(&unit.workspace);
         // An earlier backend or Terragrunt's cache may have left plaintext of any workspace.
-        if self.accepts_plaintext(unit) && !unit.loaded.config.depends_on_workspace() {
+        let takes_all = self.accepts_plaintext(unit) && !unit.loaded.config.depends_on_workspace();
+        let _one_at_a_time = takes_all.then(|| ALL_BACKUPS.lock());
+        if takes_all {
             paths.extend(unit.site.unencrypted_backups());
             paths.sort();
             paths.dedup();
@@ -62,6 +69,8 @@ impl Module<'_> {
             Ok(Contents::Plain(Kind::State, plaintext)) if self.accepts_plaintext(unit) => {
                 plaintext
             }
+            // A truncated backup still has most of its state.
+            Err(error @ EnvelopeError::Malformed(_)) => return Err(error.into()),
             // The caller reports an unencrypted backup. Anything else is no state.
             Ok(Contents::Plain(..)) | Err(_) => return Ok(()),
             Ok(Contents::Encrypted(envelope)) => {
@@ -87,8 +96,13 @@ impl Module<'_> {
     ) -> Result<()> {
         let session = self.runner.agent().session(&unit.loaded);
         let target = session.config().target(&TargetName::State)?;
-        let sealed =
+        let method = target.methods[0].clone();
+        let mut sealed =
             StateEncryption::new(target, session.providers()).seal_state_with(plaintext, key)?;
+        // Whatever reads the state must also read a restored backup.
+        if let (Sealed::Envelope(envelope), Method::AesGcm { .. }) = (&mut sealed, &method.method) {
+            envelope.metadata = self.stored_metadata(unit, &method, key);
+        }
 
         let content = |writer: &mut dyn Write| sealed.write(writer);
         file.refuse_hard_links()

@@ -7,15 +7,15 @@ use std::io::Write;
 
 use keyhost_config::method::Method;
 use keyhost_config::target::{NamedMethod, TargetName};
-use keyhost_secrets::secret::Secret;
 
 use super::locked_state::LockedState;
 use super::{Before, Goal, Intent};
 use crate::error::{RekeyError, Result};
-use crate::keys::envelope::{Envelope, Identity};
+use crate::keys::envelope::Envelope;
 use crate::keys::external_key_provider::metadata::wrapped;
 use crate::keys::external_key_provider::names::{self, COMMON_KEY};
 use crate::keys::file::Access;
+use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::output::Output;
 use crate::keys::method;
 use crate::opentofu::agent::protocol::DecryptionKeys;
@@ -61,7 +61,11 @@ impl Module<'_> {
         }
         before.copy = self.keep_old_state(unit, &intent.goal, &before, Some(original))?;
 
-        let envelope = self.seal(unit, method, key, state.plaintext, state.identity)?;
+        let envelope = Envelope {
+            identity: state.identity,
+            metadata: self.stored_metadata(unit, method, key),
+            encrypted_data: method::seal(method, state.plaintext, &key.into())?,
+        };
         decrypt_file(agent, unit, DecryptionKeys::Usual, envelope.clone())
             .filter(|read| read.is_primary && read.stored == key.metadata)
             .ok_or(RekeyError::NotVerified)?;
@@ -76,25 +80,19 @@ impl Module<'_> {
     }
 
     /// The metadata goes under the names that `exec` and the module's committed block read.
-    fn seal(
+    pub(super) fn stored_metadata(
         &self,
         unit: &Unit,
         method: &NamedMethod,
         key: &Output,
-        plaintext: Secret,
-        identity: Option<Identity>,
-    ) -> Result<Envelope> {
+    ) -> StoredMetadata {
         let mut names = Survey::of_module(&unit.site.working, &self.launch.environment).own_keys;
         names.extend([names::metadata_key(&method.address), COMMON_KEY.to_owned()]);
-        let entry = wrapped(&key.metadata).to_string();
 
-        Ok(Envelope {
-            identity,
-            metadata: names
-                .into_iter()
-                .map(|name| (name, entry.clone()))
-                .collect(),
-            encrypted_data: method::seal(method, plaintext, &key.into())?,
-        })
+        let entry = wrapped(&key.metadata).to_string();
+        names
+            .into_iter()
+            .map(|name| (name, entry.clone()))
+            .collect()
     }
 }

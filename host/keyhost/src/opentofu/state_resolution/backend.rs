@@ -33,7 +33,9 @@ use super::environment::Environment;
 use crate::paths::{absolute, canonical, shown};
 
 pub(crate) use super::unreadable::MAXIMUM_STATE_SIZE;
-pub(crate) use local_states::{envelope_metadata, has_state_name, is_file_encrypted};
+pub(crate) use local_states::{
+    describe_damaged, envelope_metadata, has_state_name, is_file_encrypted,
+};
 
 pub(crate) const STATE_FILE: &str = "terraform.tfstate";
 const WORKSPACE_DIRECTORY: &str = "terraform.tfstate.d";

@@ -61,16 +61,39 @@ pub(crate) struct Lookup {
     tree: Arc<Mutex<Option<Arc<Tree>>>>,
     /// The configurations that a sparse checkout omits.
     pub(super) omitted: Omitted,
-    states: Arc<Mutex<BTreeMap<PathBuf, ParsedStates>>>,
+    states: Parsed<States>,
+    encryption_blocks: Parsed<Vec<String>>,
 }
 
 /// In bytes. [`States::read`] refuses a larger file.
 const MAXIMUM_CONFIG_SIZE: usize = 16 << 20;
 
-/// A configuration's `states` blocks, and the contents that they were parsed from.
-struct ParsedStates {
-    text: Zeroizing<Vec<u8>>,
-    states: Arc<States>,
+/// A part of each configuration, with the contents that it was parsed from. A file may have a block
+/// for each of thousands of modules, so it is parsed only if it changes.
+type Parsed<T> = Arc<Mutex<BTreeMap<PathBuf, (Zeroizing<Vec<u8>>, Arc<T>)>>>;
+
+fn parse_once<T>(
+    parsed: &Parsed<T>,
+    config: &Path,
+    parse: impl FnOnce() -> Result<T>,
+) -> Result<Arc<T>> {
+    // A directory and a missing file are quick to handle.
+    let text = config
+        .is_file()
+        .then(|| file::read(config, MAXIMUM_CONFIG_SIZE));
+    let Some(Ok(text)) = text else {
+        return parse().map(Arc::new);
+    };
+
+    let mut parsed = parsed.lock();
+    if let Some((known_text, known)) = parsed.get(config)
+        && *known_text == text
+    {
+        return Ok(Arc::clone(known));
+    }
+    let part = Arc::new(parse()?);
+    parsed.insert(config.to_owned(), (text, Arc::clone(&part)));
+    Ok(part)
 }
 
 impl Lookup {
@@ -86,6 +109,7 @@ impl Lookup {
             tree: Arc::default(),
             omitted: Omitted::default(),
             states: Arc::default(),
+            encryption_blocks: Arc::default(),
         }
     }
 
@@ -270,7 +294,8 @@ impl Lookup {
         self.choose(self.candidates(source), |path| {
             // An invalid file ends the search, and the caller reports the error when it loads it.
             let is_match = !self.searches_for_configs
-                || lookup::encryption_blocks(path, &self.environment.inputs())
+                || self
+                    .encryption_blocks(path)
                     .ok()
                     .is_none_or(|blocks| blocks.iter().any(is_wanted));
             Ok((path.to_owned(), is_match))
@@ -411,27 +436,19 @@ impl Lookup {
         Ok(declared)
     }
 
-    /// A file may have a block for each of thousands of modules, so it is parsed only if it changes.
     fn states(&self, config: &Path) -> Result<Arc<States>> {
-        // A directory and a missing file are quick to handle.
-        let text = config
-            .is_file()
-            .then(|| file::read(config, MAXIMUM_CONFIG_SIZE));
-        let Some(Ok(text)) = text else {
-            return Ok(Arc::new(States::read(config)?));
-        };
+        parse_once(&self.states, config, || Ok(States::read(config)?))
+    }
 
-        let mut parsed = self.states.lock();
-        if let Some(known) = parsed.get(config).filter(|known| known.text == text) {
-            return Ok(Arc::clone(&known.states));
-        }
-        let states = Arc::new(States::read(config)?);
-        let known = ParsedStates {
-            text,
-            states: Arc::clone(&states),
+    /// The addresses of the blocks in a configuration's `encryption` block.
+    pub(crate) fn encryption_blocks(&self, config: &Path) -> Result<Arc<Vec<String>>> {
+        let parse = || {
+            Ok(lookup::encryption_blocks(
+                config,
+                &self.environment.inputs(),
+            )?)
         };
-        parsed.insert(config.to_owned(), known);
-        Ok(states)
+        parse_once(&self.encryption_blocks, config, parse)
     }
 
     /// Refuses a module if a parent's configuration may declare `var_files` for it, but is not

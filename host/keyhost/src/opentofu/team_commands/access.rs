@@ -38,6 +38,7 @@ use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::inventory::root_modules::{find_root_modules, find_unused_modules};
 use crate::opentofu::inventory::{Gap, Inventory};
 use crate::opentofu::runner::module::Module;
+use crate::opentofu::state_resolution::backend::describe_damaged;
 use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::gap::{Sign, Suggestion};
 use crate::opentofu::state_resolution::lookup::Lookup;
@@ -215,6 +216,8 @@ impl Access {
             } else if let Some(stored) = file_metadata(&path) {
                 let readers = Readers::of(&stored);
                 self.files.push(StateFile { path, readers });
+            } else {
+                self.gaps.extend(describe_damaged(&path));
             }
         }
 

@@ -9,12 +9,13 @@ use std::path::{Path, PathBuf};
 
 use keyhost_config::{lookup, workspace};
 use keyhost_secrets::file;
+use keyhost_secrets::message::{Message, message};
 
 use super::{Backend, STATE_FILE};
-use crate::keys::envelope::{Contents, is_encrypted};
+use crate::keys::envelope::{Contents, EnvelopeError, is_encrypted};
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::opentofu::state_resolution::unreadable::{MAXIMUM_STATE_SIZE, Unreadable};
-use crate::paths::{canonical, is_absent};
+use crate::paths::{canonical, is_absent, shown};
 
 impl Backend {
     /// The file of a workspace's state, if this is the local backend.
@@ -144,6 +145,21 @@ pub(crate) fn has_state_name(name: &str) -> bool {
 /// ask whether it is [`Unreadable`].
 pub(crate) fn is_file_encrypted(path: &Path) -> Option<bool> {
     is_encrypted(file::read(path, MAXIMUM_STATE_SIZE).ok()?).ok()
+}
+
+/// Describes a file that was a state, but is truncated or otherwise damaged. No check can tell who
+/// can read what remains.
+pub(crate) fn describe_damaged(path: &Path) -> Option<Message> {
+    let bytes = file::read(path, MAXIMUM_STATE_SIZE).ok()?;
+    let is_json = bytes.trim_ascii_start().starts_with(b"{");
+    let is_damaged = is_json && matches!(Contents::of(bytes), Err(EnvelopeError::Malformed(_)));
+    is_damaged.then(|| {
+        message!(
+            "{} is damaged, so keyhost cannot tell who can read it",
+            shown(path),
+            help = "delete it, or move it out of the repository"
+        )
+    })
 }
 
 /// The metadata in a file's envelope, if it has one.

@@ -12,6 +12,7 @@ use keyhost_secrets::message::{Message, advice, command, message};
 use super::Retirement;
 use crate::keys::team::metadata::GenerationRef;
 use crate::opentofu::inventory::Inventory;
+use crate::opentofu::state_resolution::backend::describe_damaged;
 use crate::opentofu::state_resolution::gap::Suggestion;
 use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::resolver::file_metadata;
@@ -52,6 +53,7 @@ impl Retirement<'_> {
                 }
 
                 let Some(stored) = file_metadata(path) else {
+                    self.blockers.extend(describe_damaged(path));
                     continue;
                 };
                 let Some(generation) = GenerationRef::of(&stored) else {
