@@ -210,6 +210,7 @@ impl<'a> Context<'a> {
             return Err(Failure {
                 kind: FailureKind::Parsing,
                 message: format!("a block in a case file must be at most {LONGEST_BLOCK} bytes"),
+                advice: String::new(),
             });
         }
 

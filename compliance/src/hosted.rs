@@ -428,6 +428,7 @@ fn resolve_keys(source: KeySource, known: &BTreeMap<String, Keys>) -> Result<Key
                 .ok_or_else(|| Failure {
                     kind: FailureKind::Parsing,
                     message: format!("the case file has no keys for {address}"),
+                    advice: String::new(),
                 })
         }
     }
@@ -462,7 +463,7 @@ pub(crate) fn without_position(failure: &Failure) -> Option<String> {
 
     // The lines of an excerpt have a ` | ` after their margin.
     let lines: Vec<_> = cause.lines().filter(|line| !line.contains(" | ")).collect();
-    Some(lines.join("\n"))
+    Some(lines.join("\n") + &failure.advice)
 }
 
 /// Decodes the block that configures the component.

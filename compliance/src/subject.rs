@@ -7,12 +7,14 @@ use serde_json::{Map, Value};
 
 /// Why a call failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{kind}: {message}")]
+#[error("{kind}: {message}{advice}")]
 pub(crate) struct Failure {
     /// The kind.
     pub(crate) kind: FailureKind,
     /// The message from the component or the host.
     pub(crate) message: String,
+    /// The host's advice, as the end of a finding's line. It may be empty.
+    pub(crate) advice: String,
 }
 
 /// A kind of [`Failure`].

@@ -26,6 +26,7 @@ use keyhost_sandbox::fault::Fault;
 use keyhost_sandbox::plugins::component::Component;
 use keyhost_sandbox::plugins::credentials_helper::Change;
 use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
+use keyhost_secrets::message::Explain;
 use keyhost_secrets::sha256::Digest;
 use serde_json::Value;
 
@@ -319,10 +320,12 @@ impl<'a> Probe<'a> {
                 if matches!(exceeded.limit, Deadline | Fuel | HostCalls) {
                     self.spend(RUNAWAY_COST);
                 }
-                Refusal::Limit(exceeded.to_string())
+                Refusal::Limit(exceeded.explain().one_line())
             }
-            CallError::Fault(Fault::Budget(exceeded)) => Refusal::Limit(exceeded.to_string()),
-            other => Refusal::Trap(other.to_string()),
+            CallError::Fault(Fault::Budget(exceeded)) => {
+                Refusal::Limit(exceeded.explain().one_line())
+            }
+            other => Refusal::Trap(other.explain().one_line()),
         }
     }
 

@@ -84,19 +84,28 @@ pub(super) fn failure(error: CallError) -> Failure {
     };
 
     match error {
-        CallError::Guest { message, .. } => Failure { kind, message },
+        CallError::Guest { message, .. } => Failure {
+            kind,
+            message,
+            advice: String::new(),
+        },
         CallError::Fault(Fault::Limit(exceeded)) => {
             let advice = limit_advice(exceeded.limit);
-            failed(kind)(exceeded.explain().without_help().help(advice).one_line())
+            failed(kind)(exceeded.explain().without_help().help(advice))
         }
-        other => failed(kind)(other.explain().one_line()),
+        other => failed(kind)(other),
     }
 }
 
 /// Returns a function that converts any error to a failure of this kind.
-pub(super) fn failed<E: ToString>(kind: FailureKind) -> impl Fn(E) -> Failure {
-    move |error| Failure {
-        kind,
-        message: error.to_string(),
+pub(super) fn failed<E: Explain>(kind: FailureKind) -> impl Fn(E) -> Failure {
+    move |error| {
+        let message = error.explain();
+        let advice = message.advice().iter().map(|advice| format!("; {advice}"));
+        Failure {
+            kind,
+            advice: advice.collect(),
+            message: message.without_help().to_string(),
+        }
     }
 }

@@ -159,6 +159,7 @@ fn feed(
             Err(Failure {
                 kind: FailureKind::Trap,
                 message: "the host panicked".to_owned(),
+                advice: String::new(),
             })
         });
         HostileResult {

@@ -25,6 +25,7 @@ mod words;
 use std::path::{Path, PathBuf};
 
 use keyhost::key_provider::KeyProviders;
+use keyhost::tofu::advice_before_rekey;
 use keyhost::tofu::diagnosis::Finding;
 use keyhost::unit;
 use keyhost_config::paths::{canonical, identity};
@@ -150,7 +151,7 @@ impl CommandContext {
             finding,
             Finding::UnencryptedState(_) | Finding::PossiblyUnencryptedBackend(_)
         );
-        if suggests_rekey && let Some(advice) = providers.advice_before_rekey(module) {
+        if suggests_rekey && let Some(advice) = advice_before_rekey(providers, module) {
             return message.without_help().help(advice);
         }
         message

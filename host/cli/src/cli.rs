@@ -283,6 +283,16 @@ pub(crate) enum Data {
     Remote,
 }
 
+impl From<Data> for keyhost::tofu::Data {
+    fn from(data: Data) -> Self {
+        match data {
+            Data::State => Self::State,
+            Data::Plan => Self::Plan,
+            Data::Remote => Self::Remote,
+        }
+    }
+}
+
 #[derive(Args)]
 pub(crate) struct Inspect {
     /// A component file, or the type of a configured or bundled component

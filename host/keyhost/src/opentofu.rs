@@ -15,6 +15,8 @@ pub(crate) mod state_resolution;
 
 mod agent;
 mod encryption;
+mod request;
+mod rules;
 mod safeguards;
 mod server;
 mod status;

@@ -269,7 +269,7 @@ fn read_file(path: &Path, limits: &Limits) -> Result<Vec<u8>, Refused> {
     let mut bytes = file::read(path, maximum).map_err(|error| {
         let length = path.metadata().map_or(0, |metadata| metadata.len());
         match limits.check(Limit::ComponentSize, length) {
-            Err(exceeded) => refused(message!("is too large: {exceeded}")),
+            Err(exceeded) => refused(message!("is too large: ", then = exceeded)),
             Ok(()) => refused(message!("cannot be read: {error}")),
         }
     })?;

@@ -277,13 +277,24 @@ fn trace(kind: &str, text: &str) {
 }
 fn trace_flat(text: &str) {
     if text.contains("\nhelp: ") {
-        trace("FLAT", text);
+        trace(
+            "FLAT",
+            &format!(
+                "{text} @@ {}",
+                std::backtrace::Backtrace::force_capture()
+                    .to_string()
+                    .lines()
+                    .filter(|l| l.contains("keyhost") && !l.contains(" at "))
+                    .take(9)
+                    .collect::<String>()
+            ),
+        );
     }
 }
 pub fn trace_command(advice: &Advice) {
     let text = advice.render(|_| String::new());
     if text.contains("`keyhost ") || text.contains("  keyhost ") {
-        trace("TEXT", &text);
+        let _ = text;
     }
 }
 //ENDTRACE

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use keyhost::key_provider::KeyError;
 use keyhost::key_provider::metadata::{self, MetadataError};
 use keyhost::lone_component::{DerivedKeys, Outline, Provided};
+use keyhost_secrets::message::Explain;
 use keyhost_secrets::sha256::Digest;
 
 use super::{Call, Refusal, Response, Written};
@@ -161,7 +162,7 @@ pub(super) fn write(call: &Call<'_>) -> Result<Response, Refusal> {
         && let Err(error @ MetadataError::Limit { .. }) =
             metadata::check("of the new key", text, call.component.limits())
     {
-        return Err(Refusal::Limit(error.to_string()));
+        return Err(Refusal::Limit(error.explain().one_line()));
     }
 
     let digest = recipe.outline().digest.to_string();

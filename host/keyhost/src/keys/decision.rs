@@ -1,7 +1,7 @@
 //! Decides which key writes a target, which keys read it, and whether it may be unencrypted.
 //!
-//! **A module reads and writes only with the methods that its own configuration names.** Whoever
-//! has a key that a *target* (the state, the plan or a remote state) accepts can forge its data. So
+//! **Rule 1: a module reads and writes only with the methods that its own configuration names.**
+//! Whoever has a key that a *target* (the state, the plan or a remote state) accepts can forge its data. So
 //! no other configuration's key is accepted, and plaintext needs an `unencrypted` method. A target
 //! without a block has the methods of `state`. Only a migration adds a method, for one command.
 //!

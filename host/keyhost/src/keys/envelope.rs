@@ -209,7 +209,7 @@ impl Contents {
 #[non_exhaustive]
 pub enum EnvelopeError {
     /// The file is not JSON, or has an invalid field.
-    Malformed(String),
+    Malformed(Message),
     /// The file is empty, or has only whitespace.
     Empty,
     /// The file starts with a UTF-8 byte order mark, which OpenTofu rejects.

@@ -17,6 +17,7 @@ use keyhost_sandbox::plugins::component::{Component, Usage};
 use keyhost_sandbox::plugins::credentials_helper::{Answer, Change};
 use keyhost_sandbox::plugins::ephemeral_resource::{Lease, own_state};
 use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
+use keyhost_secrets::message::{Explain, Message};
 use keyhost_secrets::secret::{KeyPair, Secret};
 use keyhost_secrets::sha256::Digest;
 use serde_json::{Map, Value};
@@ -96,7 +97,7 @@ impl<'a> LoneComponent<'a> {
         let stored = stored
             .map(|text| metadata::for_component(METADATA_LABEL, text, self.component.limits()))
             .transpose()
-            .map_err(|error| guest_error(ErrorKind::InvalidMetadata, error.to_string()))?;
+            .map_err(|error| guest_error(ErrorKind::InvalidMetadata, error.explain().one_line()))?;
         let is_new = stored.is_none();
         let response = block.provide(self.component, &graph, is_new, stored.as_deref())?;
 
@@ -133,9 +134,9 @@ impl<'a> LoneComponent<'a> {
         let token = configured
             .secret_strings(response.recipe)
             .compute(text)
-            .map_err(|cause| CallError::contract(cause.to_string()))?;
+            .map_err(|cause| CallError::contract(cause.explain().one_line()))?;
         CredentialsObject::from_token(&token)
-            .map_err(|cause| CallError::contract(cause.to_string()))?;
+            .map_err(|cause| CallError::contract(Message::new(cause).one_line()))?;
         Ok((response.answer, Some(token)))
     }
 

@@ -156,5 +156,5 @@ pub(super) fn is_set(settings: &Settings, name: &str) -> bool {
 pub(super) fn file(settings: &Settings, name: &str, path: &str) -> Result<Secret, Error> {
     settings
         .read_credential(path)
-        .map_err(|error| Error::Configuration(message!("{name}: {error}")))
+        .map_err(|error| Error::Configuration(message!("{name}: ", then = error)))
 }

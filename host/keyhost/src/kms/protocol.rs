@@ -21,7 +21,7 @@ use keyhost_sandbox::plugins::component::{Component, Given, Usage};
 use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
 use keyhost_secrets::crypto::encoding::{self, Encoding};
 use keyhost_secrets::crypto::random;
-use keyhost_secrets::message::{Explain, message};
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 
 use super::credentials::scheme::Scheme;
@@ -138,7 +138,7 @@ impl Protocol {
             &result.answer,
             self.component.limits(),
         )
-        .map_err(|error| CallError::contract(error.to_string()))?;
+        .map_err(|error| CallError::contract(error.explain().one_line()))?;
 
         Ok(WrappedKey {
             key,
@@ -207,7 +207,7 @@ impl Protocol {
         transport: &dyn Transport,
         url: &str,
         bodies: &UnwrapBodies,
-    ) -> Result<Secret, (Error, Vec<String>)> {
+    ) -> Result<Secret, (Error, Vec<Message>)> {
         let send = |body: &String| {
             let response = transport.post(url, &body.clone().into())?;
             // `key` refuses a data key that occurs in the request, since whoever wrote the metadata
@@ -232,7 +232,10 @@ impl Protocol {
         for EarlierKeyBody { master_key, body } in &bodies.earlier {
             match send(body) {
                 Ok(key) => return Ok(key),
-                Err(error) => causes.push(format!("with the earlier key {master_key:?}: {error}")),
+                Err(error) => causes.push(message!(
+                    "with the earlier key {master_key:?}: ",
+                    then = error
+                )),
             }
         }
         Err((error, causes))

@@ -20,7 +20,7 @@ use keyhost_native::{
     Error as ProviderError, KeyProvider, NewKey, Result, Settings, TRY_LATER, needing_login,
 };
 use keyhost_sandbox::plugins::error::CallError;
-use keyhost_secrets::message::{Explain, advice, command, message};
+use keyhost_secrets::message::{Explain, Message, advice, command, message};
 use keyhost_secrets::secret::Secret;
 
 use super::component::KmsComponent;
@@ -247,7 +247,7 @@ impl KmsProvider {
         operation: Operation,
         url: &str,
         error: Error,
-        earlier_failures: &[String],
+        earlier_failures: &[Message],
     ) -> ProviderError {
         let is_wrap = operation == Operation::Wrap;
         let http_kms_help = if self.is_described_by_block {

@@ -2,7 +2,7 @@
 //!
 //! `tofu` starts a new process for every key that it requests. On its own, each would read the
 //! secrets, prompt and derive the key again. So each is a [`Client`] of one [`Agent`], and
-//! [`super::server`] handles their requests in these steps:
+//! [`super::request`] handles their requests with these types:
 //!
 //! 1. A [`Caller`] describes the requesting process: its directory, workspace and command.
 //! 2. That resolves to a [`Unit`], which is one state and the configuration that protects it.
@@ -15,12 +15,10 @@ pub(super) mod difference;
 pub(super) mod invocation;
 pub(super) mod journal;
 pub(super) mod protocol;
-pub(super) mod readers;
 pub(super) mod relatives;
 pub(super) mod running;
 pub(super) mod secrets;
 pub(super) mod selection_log;
-pub(super) mod team_key;
 pub(super) mod watch;
 
 mod client;

@@ -47,6 +47,7 @@ use super::state_resolution::state_list::Destination;
 use crate::error::{Error, Result};
 use crate::keys::key_provider::key_version::CurrentVersions;
 use crate::keys::migration::Migration;
+use crate::opentofu::state_resolution::resolver::StateId;
 use crate::paths::identity;
 use users::{FileValues, KeyFileUse, SelectedFile};
 
@@ -279,7 +280,7 @@ impl<'a> Inventory<'a> {
     pub(super) fn resolve(&self, location: &Location) -> Result<Unit> {
         let resolver = &self.servers[location.server].agent().resolver;
         let site = &location.inner.site;
-        resolver.resolve_site(&resolver.lookup, site.clone(), workspace::DEFAULT)
+        resolver.load(&resolver.lookup, StateId::new(site, workspace::DEFAULT))
     }
 
     /// Like [`Inventory::resolve`], for a site that the scan need not have reached. Returns `None`
@@ -290,7 +291,7 @@ impl<'a> Inventory<'a> {
     pub(crate) fn unit_at(&self, site: &Site, workspace: &str) -> Option<Unit> {
         let resolver = &self.servers.first()?.agent().resolver;
         resolver
-            .resolve_site(&resolver.lookup, site.clone(), workspace)
+            .load(&resolver.lookup, StateId::new(site, workspace))
             .ok()
     }
 

@@ -38,12 +38,20 @@ pub mod tofu {
     pub use crate::opentofu::fuzzing;
     pub use crate::opentofu::inventory::root_modules::{find_modules, find_root_modules};
     pub use crate::opentofu::rekey::Rekeyed;
+    #[doc(hidden)]
+    pub use crate::opentofu::request::committed::{BlockRequest, Data};
+    #[doc(hidden)]
+    pub use crate::opentofu::rules::key_check::own_command::check_state_file;
+    #[doc(hidden)]
+    pub use crate::opentofu::rules::unprotected::check_unprotected;
     pub use crate::opentofu::runner::module::Module;
     #[doc(hidden)]
     pub use crate::opentofu::runner::scratch::clean_up_before;
     #[doc(hidden)]
     pub use crate::opentofu::safeguards::{bypass, leftovers};
     pub use crate::opentofu::safeguards::{diagnosis, guard};
+    #[doc(hidden)]
+    pub use crate::opentofu::state_resolution::passed_over::advice_before_rekey;
     #[doc(hidden)]
     pub use crate::opentofu::state_resolution::program;
     pub use crate::opentofu::status::{Status, TeamStatus};

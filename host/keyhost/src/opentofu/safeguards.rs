@@ -8,4 +8,3 @@ pub mod guard;
 pub mod leftovers;
 
 mod remote;
-mod unprotected;

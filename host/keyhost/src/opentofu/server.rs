@@ -4,23 +4,11 @@
 //! processes are *clients*: they pass the call to the agent, which holds the configurations and
 //! keys for the whole command, so that the user unlocks each key only once.
 //!
-//! Each connection carries one request and one response, and gets its own thread. [`request`]
+//! Each connection carries one request and one response, and gets its own thread. [`super::request`]
 //! decides what the response is, and [`callback`] is the client's side.
 
-pub(super) mod checks;
-pub(super) mod decrypt;
-pub(super) mod direct_read;
-pub(super) mod key_check;
-
-mod call;
 mod callback;
-mod destination;
-mod plan_location;
-mod provide;
-mod request;
-mod served_config;
 mod terminal;
-mod writes;
 
 use std::ffi::OsString;
 use std::os::unix::net::{UnixListener, UnixStream};
@@ -39,9 +27,9 @@ use super::agent::Agent;
 use super::agent::invocation::Invocation;
 use super::agent::protocol::{self, AgentRequest, Payload, Response, SOCKET_NAME, listen};
 use super::encryption::{Access, Encryption};
+use super::request::handle;
 use crate::error::{Result, failure};
 use crate::keys::migration::Migration;
-use request::handle;
 
 /// The pause after a failed `accept`, in which running requests can free their file descriptors and
 /// threads.

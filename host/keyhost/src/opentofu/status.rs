@@ -31,12 +31,12 @@ use serde::{Serialize, Serializer};
 
 use super::agent::Session;
 use super::encryption::Access;
+use super::request::direct_read::DirectRead;
+use super::rules::key_check::own_command::review_inputs;
+use super::rules::key_check::proof::Proof;
 use super::runner::module::Module;
 use super::runner::process::Observed;
 use super::safeguards::guard::Unguarded;
-use super::server::direct_read::DirectRead;
-use super::server::key_check::own_command::review_inputs;
-use super::server::key_check::proof::Proof;
 use super::state_resolution::neighbour;
 use super::state_resolution::passed_over::PassedOver;
 use super::state_resolution::resolver::Unit;
@@ -353,9 +353,7 @@ impl Module<'_> {
         status: &mut Status,
     ) -> Result<()> {
         let drift = Drift::of(providers, address, stored)?;
-        status
-            .problems
-            .extend(drift.describe().into_iter().map(Message::new));
+        status.problems.extend(drift.describe());
         status.changes_access = drift.changes_access();
 
         for block in providers.config.providers_behind(address) {

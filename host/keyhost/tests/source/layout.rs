@@ -28,6 +28,8 @@ fn each_module_of_opentofu_uses_only_those_before_it() {
         "agent",
         "encryption",
         "runner",
+        "rules",
+        "request",
         "server",
         "inventory",
         "safeguards",

@@ -23,7 +23,7 @@ const INDENTING: [&str; 19] = [
     "host/config/src/edit/encryption_editor.rs",
     "host/fuzz/src/lib.rs",
     "host/keyhost/src/opentofu/safeguards/guard/unguarded.rs",
-    "host/keyhost/src/opentofu/server/destination.rs",
+    "host/keyhost/src/opentofu/rules/listed_states.rs",
     "host/keyhost/src/opentofu/team_commands/setup.rs",
     "host/test-support/src/paths.rs",
 ];

@@ -77,7 +77,6 @@ pub fn configure(settings: &Settings, kms_host: &str) -> Result<Box<dyn TokenSou
         keyhost_secrets::message::message!(
             "this build does not support Azure credentials",
             help = "enable the Cargo feature `azure`"
-        )
-        .to_string(),
+        ),
     ))
 }

@@ -53,7 +53,6 @@ pub fn configure(settings: &Settings, _kms_host: &str) -> Result<Box<dyn TokenSo
         keyhost_secrets::message::message!(
             "this build does not support Google credentials",
             help = "enable the Cargo feature `google`"
-        )
-        .to_string(),
+        ),
     ))
 }

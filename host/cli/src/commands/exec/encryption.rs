@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use keyhost::agent::{Agent, Session};
 use keyhost::team::Selector;
-use keyhost::tofu::{self, Access, Invocation, Migration, Mode, OtherMethod};
+use keyhost::tofu::{self, Access, Invocation, Migration, Mode, OtherMethod, check_unprotected};
 use keyhost::unit;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
@@ -108,7 +108,7 @@ impl Setup {
             advice::select_team_key(&key);
         }
 
-        invocation.check_unprotected(&agent)?;
+        check_unprotected(&invocation, &agent)?;
 
         // The command does not inherit a `TF_VAR_…` that holds one of keyhost's secrets, so
         // `tofu` could silently use the variable's default. The agent checks that when `tofu`
@@ -255,7 +255,7 @@ impl Setup {
             // The command may need no key, so let it run. If it does start `tofu`, this value makes
             // `tofu` fail instead of writing an unencrypted state.
             Err(error) => {
-                let refusal = tofu::refusal(&error.to_string())?;
+                let refusal = tofu::refusal(&error)?;
                 Some(TfEncryption::Refusal(refusal.into()))
             }
         })

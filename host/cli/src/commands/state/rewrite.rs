@@ -11,6 +11,7 @@ use keyhost::file::LockedFile;
 use keyhost::key_provider::metadata::StoredMetadata;
 use keyhost::readers::Readers;
 use keyhost::state::Sealed;
+use keyhost::tofu::check_state_file;
 use keyhost::unit::StatePaths;
 use keyhost_config::Config;
 use keyhost_secrets::message::message;
@@ -122,9 +123,7 @@ fn check_key(
         return Ok(());
     };
     let metadata = outcome.metadata.as_ref().map(|old| (old, &new.metadata));
-    targets
-        .providers
-        .check_state_file(states, file, is_named, metadata)
+    check_state_file(&targets.providers, states, file, is_named, metadata)
 }
 
 /// Refuses to encrypt a file directly in `.terraform`, or to replace the only copy with a file

@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::secret::Secret;
 use serde::Deserialize;
 use serde::de::{Error, IgnoredAny, MapAccess, Visitor};
@@ -404,7 +404,7 @@ fn conflict() -> EnvelopeError {
         "it has an unresolved merge conflict",
         help = "two states cannot be merged line by line; keep one, as with `git checkout --ours FILE` or `--theirs`"
     );
-    EnvelopeError::Malformed(cause.to_string())
+    EnvelopeError::Malformed(cause.explain())
 }
 
 /// Reports only the category and position of a parse error, because the parser's own message could
@@ -416,7 +416,7 @@ fn malformed(error: serde_json::Error) -> EnvelopeError {
         }
         _ => "invalid JSON",
     };
-    EnvelopeError::Malformed(format!(
+    EnvelopeError::Malformed(message!(
         "{kind} at line {} column {}",
         error.line(),
         error.column()
@@ -438,12 +438,12 @@ fn metadata(entries: Entries<'_>) -> Result<StoredMetadata, EnvelopeError> {
     for (JsonString(key), JsonString(text)) in entries.0 {
         let bytes = decode("a meta entry", &text)?;
         let text = String::from_utf8(bytes)
-            .map_err(|_| EnvelopeError::Malformed("a meta entry is not UTF-8".to_owned()))?;
+            .map_err(|_| EnvelopeError::Malformed("a meta entry is not UTF-8".into()))?;
 
         // Refuse a duplicate key, because clients disagree on which of the two entries to use.
         if metadata.insert(key.into_owned(), text).is_some() {
             let message = "a meta entry appears twice".to_owned();
-            return Err(EnvelopeError::Malformed(message));
+            return Err(EnvelopeError::Malformed(message.into()));
         }
     }
     Ok(metadata)
@@ -454,7 +454,7 @@ fn decode(field: &str, text: &str) -> Result<Vec<u8>, EnvelopeError> {
 }
 
 fn not_base64(field: &str) -> EnvelopeError {
-    EnvelopeError::Malformed(format!("{field} is not standard base64"))
+    EnvelopeError::Malformed(message!("{field} is not standard base64"))
 }
 
 #[cfg(test)]

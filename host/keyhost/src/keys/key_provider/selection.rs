@@ -2,7 +2,7 @@
 //!
 //! keyhost and `tofu` get their variables and environment separately. If `key_name = var.env`, and
 //! only `tofu` gets `-var env=prod`, keyhost would encrypt production's state with the development
-//! key. So `opentofu::server::key_check` compares each input in a [`Selection`] between the two.
+//! key. So `opentofu::rules::key_check` compares each input in a [`Selection`] between the two.
 //!
 //! An input that is missing from the selection is never compared, whereas a needless one only
 //! causes false alarms. So all attributes of a block count, unless [`naming_attributes`] knows its

@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
+use keyhost_secrets::message::Message;
 use keyhost_secrets::shown_text::sanitize;
 use serde_json::{Value, json};
 
@@ -179,15 +180,15 @@ impl Drift {
 
     /// Describes the differences, one in each line. A generation that is newer than the key file
     /// gets no line, although it counts for [`Self::is_outdated`].
-    pub(crate) fn describe(&self) -> Vec<String> {
-        let mut lines = [
+    pub(crate) fn describe(&self) -> Vec<Message> {
+        let lines = [
             &self.settings.found[..],
             &self.describe_readers(),
             &self.contexts,
         ]
         .concat();
-        lines.extend(self.settings.unchecked.iter().map(ToString::to_string));
-        lines
+        let unchecked = self.settings.unchecked.iter().cloned();
+        lines.iter().map(Message::new).chain(unchecked).collect()
     }
 
     fn describe_readers(&self) -> Vec<String> {
@@ -350,4 +351,28 @@ pub(crate) fn changed_context(
     // A missing context equals an empty one.
     let is_set = |value: &&Value| ![json!(null), json!(""), json!({})].contains(value);
     (stored.get(field).filter(is_set) != block.get(*field).filter(is_set)).then_some(field)
+}
+
+/// How a `new` key would change the age recipients, recovery keys or context of stored data.
+pub(crate) fn access_changes(stored: &StoredMetadata, new: &StoredMetadata) -> Vec<String> {
+    let mut changes = Readers::of(stored).changes_outside_team(&Readers::of(new));
+    changes.extend(context_changes(stored, new));
+    changes
+}
+
+/// How a `new` key would change the *context* of stored data: the values that a KMS binds to a key,
+/// such as `encryption_context`. The KMS's policy can grant access by them.
+pub(crate) fn context_changes(stored: &StoredMetadata, new: &StoredMetadata) -> Vec<String> {
+    let mut changes = Vec::new();
+    let parse = |entry: &str| serde_json::from_str::<Value>(entry).unwrap_or_default();
+    for (name, entry) in new.iter().filter(|(name, _)| stored.contains_key(*name)) {
+        let before = parse(&stored[name]);
+        let after = parse(entry);
+        let changed = CONTEXTS
+            .iter()
+            .map(|(_, field)| field)
+            .filter(|field| before[field] != after[field]);
+        changes.extend(changed.map(|field| format!("changed the {field} of {name}")));
+    }
+    changes
 }

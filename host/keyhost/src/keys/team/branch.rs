@@ -1,4 +1,4 @@
-//! Keeps a checkout from encrypting for people whom the default branch has removed.
+//! **Rule 4: a checkout that lacks a removal does not write.**
 //!
 //! A branch that started before a member was removed still has the old key file, and the former
 //! member can decrypt whatever it writes. So before anything is encrypted, the checkout is compared

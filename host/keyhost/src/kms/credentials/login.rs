@@ -105,7 +105,7 @@ impl Login {
             body,
             headers: login.strings("headers")?.unwrap_or_default(),
             basic: Basic::new(login.string("username")?, password)
-                .map_err(|error| Error::Configuration(message!("login: {error}")))?,
+                .map_err(|error| Error::Configuration(message!("login: ", then = error)))?,
             jwt,
             token,
             expires_in_field: login.string("expires_in_field")?.map(str::to_owned),

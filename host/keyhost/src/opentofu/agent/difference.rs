@@ -2,7 +2,7 @@
 //!
 //! keyhost and `tofu` get their variables and environment separately. If `var.env` selects the key
 //! file and defaults to `dev`, `tofu apply -var env=prod` would encrypt production's state with the
-//! development key. This file describes such findings. `server::key_check` decides whether
+//! development key. This file describes such findings. `rules::key_check` decides whether
 //! they stop a command.
 //!
 //! "Own" is keyhost's side, and "theirs" the client's. Each side's value has an [`Origin`]:

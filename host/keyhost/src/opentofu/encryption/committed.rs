@@ -93,32 +93,33 @@ pub fn standalone(
     blocks::format(body)
 }
 
-impl KeyProviders<'_> {
-    /// Whether a remote state's metadata is not for the provider at `address`, but for that of
-    /// another method. The module that wrote the state may have used the same name for its method.
-    ///
-    /// The request must then succeed without a key, because `tofu` tries no fallback after an error.
-    #[doc(hidden)]
-    pub fn is_for_other_method(&self, address: &Address, stored: &StoredMetadata) -> bool {
-        let config = self.config;
-        let has_metadata = |provider: &Address| {
-            let mut blocks = config.providers_behind(provider).into_iter();
-            blocks.any(|block| {
-                config
-                    .metadata_key(&block)
-                    .is_ok_and(|key| stored.contains_key(key))
-            })
-        };
+/// Whether a remote state's metadata is not for the provider at `address`, but for that of
+/// another method. The module that wrote the state may have used the same name for its method.
+///
+/// The request must then succeed without a key, because `tofu` tries no fallback after an error.
+pub(crate) fn is_for_other_method(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    stored: &StoredMetadata,
+) -> bool {
+    let config = providers.config;
+    let has_metadata = |provider: &Address| {
+        let mut blocks = config.providers_behind(provider).into_iter();
+        blocks.any(|block| {
+            config
+                .metadata_key(&block)
+                .is_ok_and(|key| stored.contains_key(key))
+        })
+    };
 
-        // Without a block of their own, remote states have the methods of `state`.
-        let mut methods = config
-            .targets()
-            .filter(|name| matches!(name, TargetName::Remote(_) | TargetName::State))
-            .flat_map(|name| config.target(&name))
-            .flat_map(|target| target.methods);
-        !has_metadata(address)
-            && methods.any(|named| named.method.key_provider().is_some_and(has_metadata))
-    }
+    // Without a block of their own, remote states have the methods of `state`.
+    let mut methods = config
+        .targets()
+        .filter(|name| matches!(name, TargetName::Remote(_) | TargetName::State))
+        .flat_map(|name| config.target(&name))
+        .flat_map(|target| target.methods);
+    !has_metadata(address)
+        && methods.any(|named| named.method.key_provider().is_some_and(has_metadata))
 }
 
 /// Turns targets into key providers and methods that start `keyhost external`.

@@ -19,6 +19,7 @@ use crate::error::{Result, UnitError};
 use crate::keys::team::{file_of_states, for_reading_blocks, has_varying_file};
 use crate::opentofu::state_resolution::backend::{Backend, has_state_name};
 use crate::opentofu::state_resolution::lookup::Lookup;
+use crate::opentofu::state_resolution::resolver::StateId;
 use crate::opentofu::state_resolution::site::{Location, Site};
 use crate::opentofu::state_resolution::standalone::load::load_nested_config;
 use crate::opentofu::state_resolution::state_list::{
@@ -178,7 +179,7 @@ impl Inventory<'_> {
                     continue;
                 }
 
-                let unit = agent.resolver.resolve_site(lookup, site.clone(), &name)?;
+                let unit = agent.resolver.load(lookup, StateId::new(&site, &name))?;
                 let session = agent.session(&unit.loaded);
                 if !session.has_team() {
                     continue;

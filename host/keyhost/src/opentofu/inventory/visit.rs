@@ -29,6 +29,7 @@ use crate::opentofu::encryption::Access;
 use crate::opentofu::runner::Runner;
 use crate::opentofu::runner::first_keys::FirstKeys;
 use crate::opentofu::runner::module::{Coverage, InitKeys, Module};
+use crate::opentofu::state_resolution::resolver::StateId;
 use crate::opentofu::state_resolution::site::Site;
 
 /// The settings of [`Inventory::visit`].
@@ -291,7 +292,7 @@ impl<'a, T: Send> Visit<'a, T> {
         };
 
         let resolver = &runner.agent().resolver;
-        match resolver.resolve_site(&resolver.lookup, site.clone(), workspace) {
+        match resolver.load(&resolver.lookup, StateId::new(site, workspace)) {
             Ok(unit) => {
                 // The workspace and location are known, so only the file that they select counts.
                 // A key file that only a parent directory's configuration has is not `Own`.

@@ -19,11 +19,11 @@ use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::output::Output;
 use crate::keys::method;
 use crate::opentofu::agent::protocol::DecryptionKeys;
-use crate::opentofu::agent::readers::check_rekey;
 use crate::opentofu::agent::selection_log::log_selection;
+use crate::opentofu::request::decrypt::decrypt_file;
+use crate::opentofu::rules::key_check::own_command::RekeyMode;
+use crate::opentofu::rules::readers::check_rekey;
 use crate::opentofu::runner::module::Module;
-use crate::opentofu::server::decrypt::decrypt_file;
-use crate::opentofu::server::key_check::own_command::RekeyMode;
 use crate::opentofu::state_resolution::resolver::Unit;
 use crate::opentofu::state_resolution::survey::Survey;
 

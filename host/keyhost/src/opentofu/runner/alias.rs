@@ -7,7 +7,7 @@
 //! So keyhost runs a *probe*: `tofu` encrypts an empty plan with OpenTofu's own `aws_kms` provider,
 //! and keyhost tries to decrypt that plan's key. The probe has no result if the block or the
 //! environment cannot be passed on, or if `tofu` gets no key in time, as when only a profile names
-//! the region. `server::key_check` then falls back to weaker evidence.
+//! the region. `rules::key_check` then falls back to weaker evidence.
 //!
 //! The *client* is the user's `tofu`, and `theirs` its environment. A *leased* variable is one that
 //! `exec --env` set for the backend or the module. It is not meant to select the key.

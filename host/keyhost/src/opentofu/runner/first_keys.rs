@@ -11,10 +11,10 @@ use serde_json::Value;
 
 use crate::error::{Error, Result, TofuError};
 use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::state::drift::access_changes;
 use crate::keys::team::Team;
 use crate::keys::team::contents::Contents;
 use crate::keys::team::file::KeyFile;
-use crate::opentofu::agent::readers::access_changes;
 use crate::opentofu::state_resolution::loader::Variant;
 use crate::opentofu::state_resolution::lookup::Lookup;
 use crate::opentofu::state_resolution::state_list::key_files_in;

@@ -42,7 +42,7 @@ use crate::opentofu::agent::protocol::Expected;
 use crate::opentofu::encryption::{Access, Encryption, Scope};
 use crate::opentofu::state_resolution::backend::Backend;
 use crate::opentofu::state_resolution::neighbour;
-use crate::opentofu::state_resolution::resolver::Unit;
+use crate::opentofu::state_resolution::resolver::{StateId, Unit};
 use crate::opentofu::state_resolution::site::Location;
 use crate::opentofu::state_resolution::state_list::Destination;
 use crate::paths::module_name;
@@ -378,8 +378,10 @@ impl<'a> Module<'a> {
         }
 
         let resolver = &self.runner.agent().resolver;
-        let unit =
-            resolver.resolve_site(&resolver.lookup, self.location.site.clone(), workspace)?;
+        let unit = resolver.load(
+            &resolver.lookup,
+            StateId::new(&self.location.site, workspace),
+        )?;
         if let Some(units) = &self.units {
             units.lock().insert(workspace.to_owned(), unit.clone());
         }

@@ -1,4 +1,4 @@
-//! Explains why `tofu` cannot use a module's state, and what the user should do about it.
+//! Finds what is wrong with a module's state or the files beside it, and says what to do about it.
 //!
 //! `tofu` rejects an unencrypted or damaged state without asking the *agent*, keyhost's key server,
 //! and its own error names no remedy. So keyhost looks at the module itself, and returns
@@ -6,6 +6,8 @@
 //!
 //! - `keyhost exec` calls [`before_command`] and [`after_command`].
 //! - `keyhost doctor` calls [`examine`], which also looks for risks such as an unencrypted backup.
+//!
+//! A state that no key decrypts does reach the agent. [`after_command`] repeats that error.
 
 mod errored;
 mod failures;
@@ -31,8 +33,8 @@ use crate::keys::envelope::Contents;
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::Agent;
 use crate::opentofu::agent::invocation::Invocation;
+use crate::opentofu::request::decrypt::decrypt_local;
 use crate::opentofu::runner::{damage, messages};
-use crate::opentofu::server::decrypt::decrypt_local;
 use crate::opentofu::state_resolution::backend::{self, Backend};
 use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::neighbour;
@@ -80,7 +82,7 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
         // A failed decryption is reported even if the command as a whole has succeeded. `keyhost
         // exec` drops this finding, because it shows the same error through `failures`.
         if let Some(reason) = activity.decryption_failure {
-            findings.push(Finding::Unreadable(reason.explain()));
+            findings.push(Finding::Unreadable(reason));
             continue;
         }
         // If the agent has refused `tofu` a key, that error already says how to fix the problem.
@@ -275,7 +277,7 @@ fn examine_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Fin
     }
 
     if let Some(damage) = damage::of_file(&path) {
-        return Some(Finding::Unreadable(damage.explain()));
+        return Some(Finding::Unreadable(damage));
     }
 
     let reason = match file::read(&path, backend::MAXIMUM_STATE_SIZE).map(Contents::of) {
@@ -285,18 +287,19 @@ fn examine_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Fin
                 decrypt_local(agent, directory, workspace, &mut envelope.encrypted_data).err()?;
             explain_decryption(agent, directory, workspace, &error)
         }
-        Ok(Err(error)) => error.to_string(),
-        Err(error) => error.to_string(),
+        Ok(Err(error)) => error.explain(),
+        Err(error) => error.explain(),
     };
     Some(Finding::Unreadable(message!(
-        "{}: {reason}",
-        shown_text::path(&path)
+        "{}: ",
+        shown_text::path(&path),
+        then = reason
     )))
 }
 
-/// The text of a failed decryption. If a file in the module selects another key but is not used, as
+/// The message for a failed decryption. If a file in the module selects another key but is not used, as
 /// with a leftover `KEYHOST_CONFIG`, that is the likely cause. Its advice replaces the error's.
-fn explain_decryption(agent: &Agent, directory: &Path, workspace: &str, error: &Error) -> String {
+fn explain_decryption(agent: &Agent, directory: &Path, workspace: &str, error: &Error) -> Message {
     let passed_over = agent
         .module_in(directory, workspace)
         .ok()
@@ -304,8 +307,8 @@ fn explain_decryption(agent: &Agent, directory: &Path, workspace: &str, error: &
             PassedOver::find(session.providers(), &canonical(directory)).map(|found| found.message)
         });
     match passed_over {
-        Some(cause) => error.explain().without_help().cause(&cause).to_string(),
-        None => error.to_string(),
+        Some(cause) => error.explain().without_help().cause(&cause),
+        None => error.explain(),
     }
 }
 

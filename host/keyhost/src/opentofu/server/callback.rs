@@ -22,7 +22,6 @@ use keyhost_secrets::secret::KeyPair;
 use serde::Deserialize;
 use zeroize::Zeroizing;
 
-use super::call::{call_directly, explain_outdated};
 use crate::error::{Result, failure, plain_failure};
 use crate::keys::external_key_provider::{self, read_request};
 use crate::keys::key_provider::metadata::StoredMetadata;
@@ -31,6 +30,8 @@ use crate::opentofu::agent::protocol::{
     self, Callback, HexKey, MAXIMUM_SIZE, Operation, Payload, Response, Role, unexpected_response,
 };
 use crate::opentofu::agent::{Agent, Client};
+use crate::opentofu::request::call::call_directly;
+use crate::opentofu::request::resolve::explain_outdated;
 use crate::opentofu::runner::relay;
 
 const METHOD_HEADER: &str = "{\"magic\":\"OpenTofu-External-Encryption-Method\",\"version\":1}\n";

@@ -254,14 +254,11 @@ fn used_key_file(providers: &KeyProviders<'_>) -> Option<PathBuf> {
     Some(canonical(&Team::load(providers, &address).ok()?.block.path))
 }
 
-impl KeyProviders<'_> {
-    /// The advice that replaces a suggested `rekey` of `module`, if that could select the wrong
-    /// key. It could if it passes over a nearer file, or if a variable that no `var_files` set
-    /// selects the key: `rekey` would give that variable's one value to every state.
-    #[doc(hidden)]
-    pub fn advice_before_rekey(&self, module: &Path) -> Option<Advice> {
-        PassedOver::find(self, &canonical(module))
-            .and_then(PassedOver::advice)
-            .or_else(|| command_variable(self).map(|name| before_rekey(self, name)))
-    }
+/// The advice that replaces a suggested `rekey` of `module`, if that could select the wrong
+/// key. It could if it passes over a nearer file, or if a variable that no `var_files` set
+/// selects the key: `rekey` would give that variable's one value to every state.
+pub fn advice_before_rekey(providers: &KeyProviders<'_>, module: &Path) -> Option<Advice> {
+    PassedOver::find(providers, &canonical(module))
+        .and_then(PassedOver::advice)
+        .or_else(|| command_variable(providers).map(|name| before_rekey(providers, name)))
 }

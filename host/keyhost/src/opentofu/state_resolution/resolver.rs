@@ -39,6 +39,30 @@ use crate::paths::{canonical, directory_of, identity, repository, shown};
 
 const MAXIMUM_CONFIG_SIZE: usize = 16 << 20;
 
+/// Which state a request is for.
+pub(crate) struct StateId {
+    pub(crate) site: Site,
+    pub(crate) workspace: String,
+}
+
+impl StateId {
+    pub(crate) fn new(site: &Site, workspace: &str) -> Self {
+        Self {
+            site: site.clone(),
+            workspace: workspace.to_owned(),
+        }
+    }
+
+    pub(crate) fn with_config(self, loaded: Arc<Loaded>) -> Unit {
+        let Self { site, workspace } = self;
+        Unit {
+            site,
+            workspace,
+            loaded,
+        }
+    }
+}
+
 /// A state: where it is, and which configuration encrypts it.
 #[derive(Clone)]
 pub(crate) struct Unit {
@@ -82,25 +106,27 @@ impl Resolver {
     /// Resolves the state that the caller works on. `lookup` differs from `self.lookup` for a
     /// nested command that started with another configuration.
     pub(crate) fn resolve(&self, lookup: &Lookup, caller: &Caller) -> Result<Unit> {
-        let site = self.site(lookup, caller)?;
-        let workspace = site.workspace(caller).to_owned();
-        let unit = self.resolve_site(lookup, site, &workspace)?;
+        let state = self.identify(lookup, caller)?;
+        let unit = self.load(lookup, state)?;
         check_command(lookup, &unit.loaded.config, &unit.site, caller)?;
         Ok(unit)
     }
 
-    /// Step 2 alone, which checks no command.
-    pub(crate) fn resolve_site(
-        &self,
-        lookup: &Lookup,
-        site: Site,
-        workspace: &str,
-    ) -> Result<Unit> {
+    /// Step 1.
+    pub(crate) fn identify(&self, lookup: &Lookup, caller: &Caller) -> Result<StateId> {
+        let site = self.site(lookup, caller)?;
+        let workspace = site.workspace(caller).to_owned();
+        Ok(StateId { site, workspace })
+    }
+
+    /// Step 2, which checks no command.
+    pub(crate) fn load(&self, lookup: &Lookup, state: StateId) -> Result<Unit> {
+        let StateId { site, workspace } = &state;
         let load = |path: &Path| self.loader.load(path, workspace, &site.variables);
         let start = lookup.start().unwrap_or(&self.loader.root.path);
 
         // An unusable candidate is an error, and `None` means that there is no candidate.
-        let nearest = lookup.choose(self.candidates(lookup, &site), |path| {
+        let nearest = lookup.choose(self.candidates(lookup, site), |path| {
             // In Terragrunt's temporary worktree, a configuration may lack an untracked file that
             // it needs. An identical original can then take its place, whatever the error was.
             let loaded = load(path).or_else(|error| {
@@ -116,16 +142,12 @@ impl Resolver {
             None => {
                 let loaded = load(start)?;
                 // This fails if starting elsewhere could have given the module another key.
-                fallback::check(lookup, &loaded, &site)?;
+                fallback::check(lookup, &loaded, site)?;
                 loaded
             }
         };
 
-        Ok(Unit {
-            site,
-            workspace: workspace.to_owned(),
-            loaded,
-        })
+        Ok(state.with_config(loaded))
     }
 
     /// Fails if the unit has its configuration only because a nearer one, which was loaded, has

@@ -1,8 +1,8 @@
-//! The list of the states that a team key protects.
+//! **Rule 5: a team key lists the states that it protects.**
 //!
 //! `team retire` and `status --check --without` promise that a removed member reads nothing. No
-//! search can find every state, but a write knows where it goes. So **each write records its
-//! location**, in a committed file beside the key file, and **those checks must reach every line**.
+//! search can find every state, but a write knows where it goes. So each write records its
+//! location, in a committed file beside the key file, and those checks must reach every line.
 //!
 //! `keyhost.team.states` belongs to `keyhost.team`. A line has a module, and the digest of a
 //! [`Destination`]. The digest alone identifies the location, so a module with a remote backend can

@@ -1,5 +1,9 @@
-//! Tells a path that cannot be read from one that does not exist, so that a check can say when it
-//! could not look.
+//! **Rule 6: a check that could not check fails.**
+//!
+//! A file that keyhost cannot read may be a state with any key, so "cannot examine" is a value of
+//! its own, and never `None`. [`Unreadable`] is that value for a file or directory, and
+//! [`Gap`](super::gap::Gap) for a state that the search cannot locate. `team_commands::unreached`
+//! proves that a check has reached every listed state.
 
 use std::fs::{self, File};
 use std::io::{self, Read};

@@ -5,7 +5,7 @@
 //!
 //! An odd passphrase may not become the key of any state, plan or team member. Data that has it
 //! already loses nothing by another write, so that stays allowed. The callers know which case they
-//! have: for `tofu`, the result is an *unknown* of `opentofu::server::key_check`.
+//! have: for `tofu`, the result is an *unknown* of `opentofu::rules::key_check`.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;

@@ -7,7 +7,7 @@ use configparser::ini::Ini;
 use keyhost_http::host_and_port;
 use keyhost_native::Settings;
 use keyhost_secrets::crypto::encoding::{Encoding, encode};
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use ring::digest::{SHA256, digest};
@@ -136,8 +136,7 @@ impl ApiKey {
                     "no Oracle credentials: ",
                     then = error,
                     help = "run `oci setup config`, or set `tenancy_ocid`, `user_ocid`, `fingerprint` and `private_key_path`"
-                )
-                .to_string(),
+                ),
             )
         })?;
         let identity = format!(
@@ -158,13 +157,10 @@ impl ApiKey {
 
         let get = |name| ini.get(profile, name).or_else(|| ini.get("DEFAULT", name));
         if get("security_token_file").is_some() {
-            return Err(invalid(
-                message!(
-                    "{identity} uses a session token, which is not supported",
-                    help = "use a profile with an API key"
-                )
-                .to_string(),
-            ));
+            return Err(invalid(message!(
+                "{identity} uses a session token, which is not supported",
+                help = "use a profile with an API key"
+            )));
         }
 
         let require =
@@ -236,6 +232,6 @@ fn read_key(settings: &Settings, name: &str, path: &str) -> Result<RsaKey, Error
     RsaKey::from_pem(name, &attributes::file(settings, name, path)?)
 }
 
-fn invalid(message: String) -> Error {
+fn invalid(message: impl Into<Message>) -> Error {
     Error::Configuration(message.into())
 }

@@ -24,7 +24,7 @@
 //!
 //! | Case | Change |
 //! |---|---|
-//! | [`Access::Rewrite`] | `Write` does not decrypt, and the agent replaces the `Read` fallbacks. |
+//! | [`Access::Rewrite`] | `Write` does not decrypt, and the agent replaces all of keyhost's later methods. |
 //! | [`Access::ReadOnly`] | The agent replaces all of keyhost's methods, and refuses to encrypt. |
 //! | A remote state | A method that refuses to encrypt comes first, and `Read` replaces `Write`. |
 //! | [`Migration::From`] | The other method is a further fallback, except for plans. |

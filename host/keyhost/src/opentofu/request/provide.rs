@@ -1,4 +1,4 @@
-//! Responds to the external key providers of the generated `TF_ENCRYPTION`.
+//! Step 4 of a [call](super::call): provides the key, after the checks that need it.
 //!
 //! `tofu` calls a key provider without metadata to get a key for writing, which it does when it
 //! starts. It calls again, with the *stored* metadata of a state or plan, each time it decrypts
@@ -15,105 +15,60 @@
 //! The agent normally *serves* all calls on its socket. Otherwise, each call creates an agent in
 //! its own process, which knows nothing of the other calls.
 
-use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::crypto::random;
 use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
-use keyhost_secrets::shown_text;
 use keyhost_secrets::threads::side_by_side;
 
-use super::call::ResolvedCall;
-use super::checks::{check_backend, check_own_block};
+use super::check::{CheckedCall, encrypting_provider};
 use super::decrypt::other_key;
-use super::plan_location;
-use super::writes::writes;
-use crate::error::unit::USE_SHIM;
+use super::resolve::ResolvedCall;
 use crate::error::{Error, Result, failure, plain_failure};
-use crate::keys::decision::Key;
 use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::keys::key_provider::selection::writer;
 use crate::keys::team::require_own_access;
 use crate::opentofu::agent::journal::EventKind;
-use crate::opentofu::agent::protocol::{Call, Decryption, DecryptionKeys, HexKey, Response, Role};
-use crate::opentofu::agent::readers::{check_readers, check_rekey, check_saved_plan};
+use crate::opentofu::agent::protocol::Payload;
+use crate::opentofu::agent::protocol::{Decryption, DecryptionKeys, HexKey, Response, Role};
 use crate::opentofu::agent::secrets::check_inherited;
-use crate::opentofu::agent::team_key::check_key_file_unchanged;
 use crate::opentofu::agent::{Agent, Session};
-use crate::opentofu::state_resolution::caller::Caller;
+use crate::opentofu::request::decrypt::decrypt;
+use crate::opentofu::rules::plan_location;
+use crate::opentofu::rules::readers::check_saved_plan;
+use crate::opentofu::rules::writes::writes;
 
-/// How many sets of stored metadata are kept per directory and workspace. One is not enough,
-/// because `tofu` reads remote states in parallel.
-const MAXIMUM_STORED: usize = 64;
+const READ_ONLY: &str = "keyhost started this command with read-only access to the state";
 
-pub(super) fn provide(
-    agent: &Agent,
-    resolved: &ResolvedCall<'_>,
-    stored: Option<StoredMetadata>,
-) -> Result<Response> {
-    let ResolvedCall {
-        call, caller, unit, ..
-    } = resolved;
-    let session = &*agent.session(&unit.loaded);
-    let request = KeyRequest {
-        agent,
-        resolved,
-        session,
-        stored: stored.as_ref(),
-        is_serving: agent.socket.get().is_some(),
-    };
-    if let Role::Write {
-        aad, written_keys, ..
-    } = &call.role
-    {
-        request.check_write(aad, written_keys)?;
-    }
+impl CheckedCall<'_> {
+    /// For [`Response::Plaintext`], this replaces the ciphertext in `payload` with the plaintext.
+    pub(super) fn respond(&self, payload: &mut Payload) -> Result<Response> {
+        let Self {
+            agent, resolved, ..
+        } = *self;
+        let call = resolved.call;
 
-    record_metadata(agent, caller, call, stored.as_ref());
-    if let Some(stored) = &stored {
-        request.check_readers(stored)?;
-    }
-
-    let response = request.respond()?;
-    request.check_environment()?;
-    Ok(response)
-}
-
-struct KeyRequest<'a> {
-    agent: &'a Agent,
-    resolved: &'a ResolvedCall<'a>,
-    /// The keys of the module's configuration, shared by all calls that use it.
-    session: &'a Session,
-    /// The metadata of the data that `tofu` is about to decrypt.
-    stored: Option<&'a StoredMetadata>,
-    /// Whether the agent has a socket, and so sees all calls of this `tofu`.
-    is_serving: bool,
-}
-
-impl KeyRequest<'_> {
-    /// The checks of [`Role::Write`] that need no key.
-    fn check_write(&self, aad: &[u8], written_keys: &[String]) -> Result<()> {
-        let Self { agent, session, .. } = *self;
-        let ResolvedCall {
-            call, caller, unit, ..
-        } = self.resolved;
-
-        let address = encrypting_provider(session, &call.target, Some(aad))?;
-        if call.target == TargetName::State {
-            check_backend(unit, caller)?;
+        // `tofu` encrypts with a target's first method. That is `Role::Encrypt` where it must not
+        // write: for a state or plan with read-only access, and for an encrypted remote state.
+        match call.role {
+            Role::Encrypt if call.exceeds_access() => {
+                agent
+                    .journal
+                    .record(resolved.caller, |activity| activity.refusals.write = true);
+                Err(failure(READ_ONLY))
+            }
+            Role::Encrypt => Err(failure(message!(
+                "a terraform_remote_state reads a state that does not exist yet",
+                cause = "tofu would create it, with a key that the state's own module cannot use",
+                help = "apply that module first, or correct the data source's `workspace` and `config`"
+            ))),
+            Role::Decrypt => decrypt_payload(agent, resolved, payload),
+            _ => {
+                let response = self.keys()?;
+                self.check_environment()?;
+                Ok(response)
+            }
         }
-        agent.check_given_secrets(session, &address)?;
-
-        // The module's own `encryption` block must still find its metadata after the write.
-        // `written_keys` has this provider's metadata key first, then those of its copies. It is
-        // empty if the command writes no state, or migrates it.
-        if let Some((own, _)) = written_keys.split_at_checked(1) {
-            // Without a server, `Role::Copy` stores no metadata.
-            let keys = if self.is_serving { written_keys } else { own };
-            check_own_block(unit, &address, Some(keys))?;
-        }
-        Ok(())
     }
 
     /// Runs once the response has read the secrets, but never after `tofu` may have changed a
@@ -123,7 +78,7 @@ impl KeyRequest<'_> {
             call, caller, unit, ..
         } = self.resolved;
         let is_early = self.stored.is_none() || !writes(unit, &caller.command);
-        let is_users = self.is_serving && !call.is_rekey && call.expected.is_none();
+        let is_users = self.is_serving() && !call.is_rekey && call.expected.is_none();
 
         match &caller.environment {
             Some(theirs) if is_early && is_users && call.target == TargetName::State => {
@@ -133,38 +88,9 @@ impl KeyRequest<'_> {
         }
     }
 
-    /// Refuses a change of the state's readers that the command must not make. This runs for each
-    /// key provider that gets `stored` metadata, because any may have the state's.
-    fn check_readers(&self, stored: &StoredMetadata) -> Result<()> {
-        let Self { agent, session, .. } = *self;
-        let ResolvedCall {
-            call, caller, unit, ..
-        } = self.resolved;
-        let providers = session.providers();
-        let Some(address) = writer(providers, &TargetName::State) else {
-            return Ok(());
-        };
-        if call.target != TargetName::State {
-            return Ok(());
-        }
-
-        if !self.is_serving {
-            check_key_file_unchanged(providers, &address, &caller.command)?;
-        }
-
-        let new = || Ok(agent.encryption_key(session, &address)?.metadata);
-        // If keyhost started `tofu` and it writes, that is `rekey`, possibly with `--migrate-to`.
-        if !call.is_rekey && call.expected.is_none() {
-            return check_readers(providers, Some(&unit.site), caller, stored, new);
-        }
-        if call.is_rekey && session.has_team() {
-            check_rekey(stored, &new()?)?;
-        }
-        Ok(())
-    }
-
-    fn respond(&self) -> Result<Response> {
-        let Self { agent, session, .. } = *self;
+    fn keys(&self) -> Result<Response> {
+        let agent = self.agent;
+        let session = &*self.session;
         let call = self.resolved.call;
         // `tofu` requires an encryption key even from a provider that never encrypts. Nobody can
         // recover this one, so `encryption::writer` gives it to no method that could write.
@@ -177,10 +103,10 @@ impl KeyRequest<'_> {
             Role::Write {
                 decryption: Decryption::Never,
                 ..
-            } if !self.is_serving => Err(failure("the agent has stopped")),
+            } if !self.is_serving() => Err(failure("the agent has stopped")),
             Role::Write { decryption, .. } => self.write(*decryption),
             // Without a server, this process cannot know the metadata that `Write` returned.
-            Role::Copy if self.is_serving => {
+            Role::Copy if self.is_serving() => {
                 let address = encrypting_provider(session, &call.target, None)?;
                 let metadata = agent.encryption_key(session, &address)?.metadata;
                 Ok(key_pair(&unused, None, metadata))
@@ -199,7 +125,8 @@ impl KeyRequest<'_> {
 
     /// Returns the key for new data and, if `tofu` is decrypting, the key of the stored data.
     fn write(&self, decryption: Decryption) -> Result<Response> {
-        let Self { agent, session, .. } = *self;
+        let agent = self.agent;
+        let session = &*self.session;
         let ResolvedCall {
             call, caller, unit, ..
         } = self.resolved;
@@ -240,7 +167,7 @@ impl KeyRequest<'_> {
         let ResolvedCall {
             call, caller, unit, ..
         } = self.resolved;
-        let session = self.session;
+        let session = &*self.session;
         let target = &call.target;
 
         // The state may move to this key from that of a fallback, a migration's method or a relative.
@@ -261,7 +188,7 @@ impl KeyRequest<'_> {
     }
 
     fn read(&self, provider: &str, unused: &Secret) -> Result<Response> {
-        let session = self.session;
+        let session = &*self.session;
         let address = provider.parse().map_err(plain_failure)?;
 
         // This provider serves only as a member of a team key. A caller could send the member's
@@ -288,7 +215,8 @@ impl KeyRequest<'_> {
     /// The key of the stored data. `None` makes `tofu` try its next fallback, and an error stops
     /// it.
     fn decryption_key(&self, address: &Address, decryption: Decryption) -> Result<Option<Secret>> {
-        let Self { agent, session, .. } = *self;
+        let agent = self.agent;
+        let session = &*self.session;
         let target = &self.resolved.call.target;
         let Some(stored) = self.stored else {
             return Ok(None);
@@ -297,7 +225,7 @@ impl KeyRequest<'_> {
         match decryption {
             Decryption::Never => Ok(None),
             // The agent keeps an error for the last fallback, which reports it if no key works.
-            Decryption::Optional if self.is_serving => {
+            Decryption::Optional if self.is_serving() => {
                 Ok(agent.stored_key_or_defer(session, target, address, stored))
             }
             // The last fallback would run in another process, without this metadata. So the keys of
@@ -325,28 +253,6 @@ fn key_pair(
     }
 }
 
-/// Keeps `stored` in the journal, newest first, as a candidate for the last fallback. Even without
-/// metadata, this creates the caller's entry, which shows that the agent has served its directory.
-pub(super) fn record_metadata(
-    agent: &Agent,
-    caller: &Caller,
-    call: &Call,
-    stored: Option<&StoredMetadata>,
-) {
-    let stored = stored.filter(|stored| !(stored.is_empty() && matches!(call.role, Role::Copy)));
-    agent.journal.record(caller, |activity| {
-        if let Some(stored) = stored {
-            let event = EventKind::Stored(stored.clone());
-            agent.journal.emit(caller, &call.target, event);
-
-            let entry = (call.target.clone(), stored.clone());
-            activity.stored.retain(|other| *other != entry);
-            activity.stored.insert(0, entry);
-            activity.stored.truncate(MAXIMUM_STORED);
-        }
-    });
-}
-
 /// Clears the cached failures that the user can fix at another prompt.
 fn allow_prompts(session: &Session) {
     session.providers().teams.forget_failures();
@@ -357,30 +263,26 @@ fn allow_prompts(session: &Session) {
     );
 }
 
-/// The key provider that encrypts a target. All modules of a command share one `TF_ENCRYPTION`,
-/// so they can differ in their keys but not in the cipher or its associated data.
-fn encrypting_provider(
-    session: &Session,
-    target: &TargetName,
-    expected_aad: Option<&[u8]>,
-) -> Result<Address> {
-    let decision = session.providers().decide(target)?;
-    let Key::Own(named) = decision.writer() else {
-        return Err(failure(format!("the {target} has no method")));
-    };
+/// Replaces the ciphertext in `payload` with its plaintext.
+fn decrypt_payload(
+    agent: &Agent,
+    resolved: &ResolvedCall<'_>,
+    payload: &mut Payload,
+) -> Result<Response> {
+    let ResolvedCall { call, caller, .. } = resolved;
+    agent.watches.keep_ciphertext(caller, payload);
+    let plaintext = decrypt(agent, resolved, payload)?;
+    // `rekey` has the agent withhold a state that has gained fields since it was checked.
+    agent
+        .watches
+        .check_state(&agent.journal, caller, &plaintext)?;
+    *payload = plaintext.into_bytes();
 
-    match (&named.method, named.method.key_provider()) {
-        (Method::AesGcm { aad, .. }, Some(address))
-            if expected_aad.is_none_or(|expected| expected == aad) =>
-        {
-            Ok(address.clone())
-        }
-        _ => Err(failure(message!(
-            "{} in {} differs in type or aad from the method that `keyhost exec` started with",
-            named.address,
-            shown_text::path(session.path()),
-            help = "start `keyhost exec` in this module's directory and workspace",
-            help = "{USE_SHIM}"
-        ))),
+    if call.target == TargetName::State {
+        let size = Some(payload.len() as u64);
+        agent
+            .journal
+            .record(caller, |activity| activity.state_size = size);
     }
+    Ok(Response::Plaintext)
 }

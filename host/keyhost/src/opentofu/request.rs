@@ -1,14 +1,35 @@
-//! Decides whether the agent serves a request, and responds to it.
+//! Responds to a request for a key. A request goes one way, and each step returns what the next
+//! one needs:
 //!
-//! A request is either a *call* from `tofu` ([`Operation::Tofu`]), which [`super::call`] handles,
-//! or an operation of a keyhost process that the user's setup started: an inner command, a
-//! credentials helper or a module's own `encryption` block.
+//! | Step | Entry point | Result |
+//! |---|---|---|
+//! | 1. Identify the state | [`Resolver::identify`] | [`StateId`] |
+//! | 2. Load its configuration | [`Resolver::load`] | [`Unit`] |
+//! | 3. Check the [rules](super::rules) | [`check::call`] | [`check::CheckedCall`] |
+//! | 4. Provide the key | [`check::CheckedCall::respond`] | [`Response`] |
 //!
-//! The agent can also *decline* a request. That is not an error: the client then loads the
-//! configuration itself, without the agent's variables and keys.
+//! [`call`] takes these steps for a *call*, which comes from the generated `TF_ENCRYPTION`.
+//! [`committed`] does so for a module's own `encryption` block. keyhost's own commands start `tofu`,
+//! whose calls come back here, or use [`direct_read`] and `rekey::direct` for a local state.
 //!
-//! [`handle`] records the errors of calls in the *journal*. The command that started `tofu` reads
-//! that afterwards, instead of relying on `tofu`'s output.
+//! [`handle`] is the agent's entry point. It also serves inner commands and credentials helpers. It
+//! can *decline* a request, which is not an error: the client then loads the configuration itself,
+//! without the agent's variables and keys. It records the errors of calls in the *journal*, which
+//! the command that started `tofu` reads afterwards, instead of relying on `tofu`'s output.
+//!
+//! [`Resolver::identify`]: super::state_resolution::resolver::Resolver::identify
+//! [`Resolver::load`]: super::state_resolution::resolver::Resolver::load
+//! [`StateId`]: super::state_resolution::resolver::StateId
+
+pub(super) mod call;
+pub(super) mod committed;
+pub(super) mod decrypt;
+pub(super) mod direct_read;
+pub(super) mod resolve;
+
+mod check;
+mod provide;
+mod served_config;
 
 use std::slice;
 use std::sync::Arc;
@@ -18,10 +39,8 @@ use keyhost_config::reference::Address;
 use keyhost_secrets::message::Explain;
 use zeroize::Zeroizing;
 
-use super::call::{check_expected, report_change, serve_call, serve_run, unused_key};
-use super::key_check::tofu_command::{KeySource, check_inputs};
-use super::plan_location;
-use super::served_config::served_config;
+use super::rules::key_check::tofu_command::{KeySource, check_inputs};
+use super::rules::plan_location;
 use crate::error::{Error, Result, failure, plain_failure};
 use crate::keys::credentials::action::CredentialsAction;
 use crate::keys::credentials::{Credentials, helper_address};
@@ -32,7 +51,9 @@ use crate::opentofu::agent::protocol::{AgentRequest, HexKey, Operation, Payload,
 use crate::opentofu::agent::{Agent, Client, Session};
 use crate::opentofu::state_resolution::caller::Caller;
 use crate::opentofu::state_resolution::loader::Loaded;
-use crate::opentofu::state_resolution::resolver::Unit;
+use call::{check_expected, serve_call, serve_run, unused_key};
+use resolve::report_change;
+use served_config::served_config;
 
 /// For [`Response::Plaintext`], this replaces the ciphertext in `payload` with the plaintext.
 pub(super) fn handle(
@@ -171,12 +192,8 @@ fn shared_key(
     // Such a block sends `tofu`'s environment only with its first request for the state. For a
     // caller other than `tofu`, `served_config` has compared the inputs.
     if caller.is_tofu && caller.environment.is_some() {
-        let site = agent.resolver.site(&agent.resolver.lookup, caller)?;
-        let unit = Unit {
-            workspace: site.workspace(caller).to_owned(),
-            site,
-            loaded,
-        };
+        let state = agent.resolver.identify(&agent.resolver.lookup, caller)?;
+        let unit = state.with_config(loaded);
         let addresses = slice::from_ref(address);
         check_inputs(agent, &unit, caller, addresses, KeySource::Keyhost)?;
     }

@@ -1,4 +1,4 @@
-//! Lets only a rekey change a state's *readers*: those who can decrypt it.
+//! **Rule 2: only a rekey changes a state's *readers*,** who are those that can decrypt it.
 //!
 //! Every write encrypts for the readers in the checkout's configuration. From an outdated branch,
 //! it could lock out a new colleague or let a removed one back in. So the state's `stored` metadata
@@ -20,9 +20,8 @@ use keyhost_secrets::file;
 use keyhost_secrets::message::{Advice, Explain, advice, command};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use serde_json::Value;
 
-use super::team_key::{check_key_file_unchanged, check_team_readers};
+use super::branches::check_key_file_unchanged;
 use crate::error::{Error, Result, UnitError};
 use crate::keys::envelope::{Contents, Envelope, Kind};
 use crate::keys::key_provider::KeyProviders;
@@ -30,8 +29,9 @@ use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::selection::writer;
 use crate::keys::readers::Readers;
 use crate::keys::state::StateEncryption;
-use crate::keys::state::drift::CONTEXTS;
+use crate::keys::state::drift::access_changes;
 use crate::keys::team::Team;
+use crate::keys::team::branch;
 use crate::keys::team::error::TeamError;
 use crate::opentofu::state_resolution::backend::{Backend, MAXIMUM_STATE_SIZE};
 use crate::opentofu::state_resolution::caller::Caller;
@@ -42,30 +42,6 @@ use crate::opentofu::state_resolution::site::Site;
 use crate::opentofu::state_resolution::survey::Survey;
 use crate::paths::shown;
 
-/// How a `new` key would change the age recipients, recovery keys or context of stored data.
-pub(crate) fn access_changes(stored: &StoredMetadata, new: &StoredMetadata) -> Vec<String> {
-    let mut changes = Readers::of(stored).changes_outside_team(&Readers::of(new));
-    changes.extend(context_changes(stored, new));
-    changes
-}
-
-/// How a `new` key would change the *context* of stored data: the values that a KMS binds to a key,
-/// such as `encryption_context`. The KMS's policy can grant access by them.
-pub(crate) fn context_changes(stored: &StoredMetadata, new: &StoredMetadata) -> Vec<String> {
-    let mut changes = Vec::new();
-    let parse = |entry: &str| serde_json::from_str::<Value>(entry).unwrap_or_default();
-    for (name, entry) in new.iter().filter(|(name, _)| stored.contains_key(*name)) {
-        let before = parse(&stored[name]);
-        let after = parse(entry);
-        let changed = CONTEXTS
-            .iter()
-            .map(|(_, field)| field)
-            .filter(|field| before[field] != after[field]);
-        changes.extend(changed.map(|field| format!("changed the {field} of {name}")));
-    }
-    changes
-}
-
 /// Refuses a rekey that drops a team's member or recovery key within one generation. A member who
 /// was added on another branch has the team's secret, so the rekey would only hide that access.
 pub(crate) fn check_rekey(stored: &StoredMetadata, new: &StoredMetadata) -> Result<()> {
@@ -75,73 +51,69 @@ pub(crate) fn check_rekey(stored: &StoredMetadata, new: &StoredMetadata) -> Resu
     }
 }
 
-impl KeyProviders<'_> {
-    /// Applies the agent's check of readers to the `tofu` that started this process. `new` is the
-    /// metadata of a new key from the provider at `address`.
-    ///
-    /// # Errors
-    /// If the state's `stored` and `new` metadata differ in readers.
-    #[doc(hidden)]
-    pub fn check_readers_for_tofu(
-        &self,
-        address: &Address,
-        stored: &StoredMetadata,
-        new: &StoredMetadata,
-    ) -> Result<()> {
-        // A block without `--for` does not mark its requests for plans and remote states.
-        let state = self.decide(&TargetName::State)?;
-        let is_for_other_data = self.config.has_target(&TargetName::State)
-            && state.own_providers().all(|own| own != address);
-        if is_for_other_data {
-            return Ok(());
-        }
-
-        let environment = Environment::current();
-        let caller = Caller::started_by_tofu(&environment);
-        check_key_file_unchanged(self, address, &caller.command)?;
-        // Only `init` copies states, so no other command needs its backends to be evaluated.
-        let site = match caller.command.words()[..] {
-            ["init", ..] => {
-                let lookup = Lookup::new(environment, self.config.file(), true);
-                Site::of(&lookup, &caller).ok()
-            }
-            _ => None,
-        };
-
-        let new = || match writer(self, &TargetName::State) {
-            // The provider is a fallback, so the state will get another one's key.
-            Some(primary) if primary != *address => Ok(self.session_key(&primary)?.metadata),
-            _ => Ok(new.clone()),
-        };
-        check_readers(self, site.as_ref(), &caller, stored, new).map_err(suggest_new_block)
+/// Applies the agent's check of a saved plan to the `tofu` that started this process.
+///
+/// # Errors
+/// If the plan may belong to a location with another key.
+pub(crate) fn check_block_plan(
+    providers: &KeyProviders<'_>,
+    caller: &Caller,
+    stored: Option<&StoredMetadata>,
+    new: &StoredMetadata,
+) -> Result<()> {
+    let command = &caller.command;
+    if !(providers.config.depends_on_location() && command.applies_saved_plan("".as_ref())) {
+        return Ok(());
     }
 
-    /// Applies the agent's check of a saved plan to the `tofu` that started this process.
-    ///
-    /// # Errors
-    /// If the plan may belong to a location with another key.
-    #[doc(hidden)]
-    pub fn check_location_for_tofu(
-        &self,
-        stored: Option<&StoredMetadata>,
-        new: &StoredMetadata,
-    ) -> Result<()> {
-        let command = || CommandLine::of_tofu(&Environment::current());
-        if !(self.config.depends_on_location() && command().applies_saved_plan("".as_ref())) {
-            return Ok(());
-        }
+    // `stored` may be the plan's or the state's: an `encryption` block that an earlier release
+    // generated does not say which. A state may have an earlier generation, but a plan may not.
+    // So the state's looser rule applies only if the plan file itself meets the stricter one.
+    // Without a team key, there are no generations, and the two rules are the same.
+    let current = Readers::of(new).generation;
+    let target = match saved_plan("".as_ref(), command) {
+        Some(plan) if Readers::of_envelope(&plan).generation == current => TargetName::State,
+        _ => TargetName::Plan,
+    };
+    check_saved_plan(providers, &target, stored, new).map_err(suggest_new_block)
+}
 
-        // `stored` may be the plan's or the state's: an `encryption` block that an earlier release
-        // generated does not say which. A state may have an earlier generation, but a plan may not.
-        // So the state's looser rule applies only if the plan file itself meets the stricter one.
-        // Without a team key, there are no generations, and the two rules are the same.
-        let current = Readers::of(new).generation;
-        let target = match saved_plan("".as_ref(), &command()) {
-            Some(plan) if Readers::of_envelope(&plan).generation == current => TargetName::State,
-            _ => TargetName::Plan,
-        };
-        check_saved_plan(self, &target, stored, new).map_err(suggest_new_block)
+/// Applies the agent's check of readers to the `tofu` that started this process. `new` is the
+/// metadata of a new key from the provider at `address`.
+///
+/// # Errors
+/// If the state's `stored` and `new` metadata differ in readers.
+pub(crate) fn check_block_readers(
+    providers: &KeyProviders<'_>,
+    caller: &Caller,
+    address: &Address,
+    stored: &StoredMetadata,
+    new: &StoredMetadata,
+) -> Result<()> {
+    // A block without `--for` does not mark its requests for plans and remote states.
+    let state = providers.decide(&TargetName::State)?;
+    let is_for_other_data = providers.config.has_target(&TargetName::State)
+        && state.own_providers().all(|own| own != address);
+    if is_for_other_data {
+        return Ok(());
     }
+
+    check_key_file_unchanged(providers, address, &caller.command)?;
+    // Only `init` copies states, so no other command needs its backends to be evaluated.
+    let site = match caller.command.words()[..] {
+        ["init", ..] => {
+            let lookup = Lookup::new(Environment::current(), providers.config.file(), true);
+            Site::of(&lookup, caller).ok()
+        }
+        _ => None,
+    };
+
+    let new = || match writer(providers, &TargetName::State) {
+        // The provider is a fallback, so the state will get another one's key.
+        Some(primary) if primary != *address => Ok(providers.session_key(&primary)?.metadata),
+        _ => Ok(new.clone()),
+    };
+    check_readers(providers, site.as_ref(), caller, stored, new).map_err(suggest_new_block)
 }
 
 /// A block that keyhost 0.11 generated does not mark its requests for remote states, whose readers
@@ -322,4 +294,18 @@ fn accept_earlier_generation(
         *generation = key_file.current().reference;
     }
     Ok(())
+}
+
+/// Fails if the command would store the data of a state for fewer readers than its `stored` metadata
+/// has, without a new generation. Does nothing unless the provider at `address` uses a team key.
+fn check_team_readers(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    command: &CommandLine,
+    stored: &StoredMetadata,
+) -> Result<()> {
+    if !command.stores_data() {
+        return Ok(());
+    }
+    branch::check_dropped_readers(providers, address, stored)
 }

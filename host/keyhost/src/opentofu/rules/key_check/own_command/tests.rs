@@ -1,8 +1,8 @@
 //! Which rewrites keyhost refuses, given its doubts and what the state shows.
 
 use super::{Coverage, Rewrite, StoredMetadata};
-use crate::opentofu::server::key_check::verdict::tests::Verdict::{self, Allowed, Refused};
-use crate::opentofu::server::key_check::verdict::tests::{OPAQUE, PBKDF2, Setup};
+use crate::opentofu::rules::key_check::verdict::tests::Verdict::{self, Allowed, Refused};
+use crate::opentofu::rules::key_check::verdict::tests::{OPAQUE, PBKDF2, Setup};
 use Change::{FirstKey, OtherContext, SameKey};
 
 /// What a command of keyhost does to a state file.

@@ -25,7 +25,7 @@ use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::{LOCATION_KEY, StoredMetadata};
 use crate::keys::key_provider::selection::{self, writer};
 use crate::opentofu::agent::Options;
-use crate::opentofu::agent::readers::saved_plan;
+use crate::opentofu::rules::readers::saved_plan;
 use crate::opentofu::state_resolution::caller::Caller;
 use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::lookup::Lookup;
@@ -35,7 +35,7 @@ const MAXIMUM_SHOWN_LENGTH: usize = 200;
 
 /// What selects the key of a backend location.
 #[derive(PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct LocationRecord {
+pub(crate) struct LocationRecord {
     /// The files that set a variable of the key, relative to the module. Their order counts, as a
     /// later file overrides an earlier one.
     var_files: Vec<String>,
@@ -82,7 +82,7 @@ impl LocationRecord {
     }
 
     /// The record in the saved plan that the caller applies. Plans of earlier releases have none.
-    pub(super) fn of_plan(caller: &Caller) -> Option<Self> {
+    pub(crate) fn of_plan(caller: &Caller) -> Option<Self> {
         let plan = saved_plan(caller.directory(), &caller.command)?;
         // `tofu` wraps an external provider's metadata in an entry of its own.
         let (stored, _wrapping) = unwrap(plan.metadata);
@@ -99,7 +99,7 @@ impl LocationRecord {
     }
 }
 
-pub(super) fn record(
+pub(crate) fn record(
     providers: &KeyProviders<'_>,
     lookup: &Lookup,
     site: &Site,
@@ -113,7 +113,7 @@ pub(super) fn record(
     }
 }
 
-pub(super) fn mismatch(
+pub(crate) fn mismatch(
     providers: &KeyProviders<'_>,
     lookup: &Lookup,
     site: &Site,
@@ -138,29 +138,25 @@ pub(super) fn mismatch(
     })
 }
 
-impl KeyProviders<'_> {
-    /// Adds the location to the `metadata` of a new key, if the `tofu` that started this process
-    /// saves a plan. This is for a module's own `encryption` block, when no agent serves it.
-    ///
-    /// `options` describe this configuration, and are requested only if a plan is saved.
-    ///
-    /// # Errors
-    /// If the module's location cannot be determined, as when the `states` block is invalid.
-    #[doc(hidden)]
-    pub fn record_location_for_tofu(
-        &self,
-        metadata: &mut StoredMetadata,
-        options: impl FnOnce() -> Result<Options>,
-    ) -> Result<()> {
-        let environment = Environment::current();
-        let caller = Caller::started_by_tofu(&environment);
-        if !caller.command.has("out") {
-            return Ok(());
-        }
-
-        let options = options()?;
-        let lookup = Lookup::new(environment, Some(&options.path), options.lookup);
-        record(self, &lookup, &Site::of(&lookup, &caller)?, metadata);
-        Ok(())
+/// Adds the location to the `metadata` of a new key, if the `tofu` that started this process
+/// saves a plan. This is for a module's own `encryption` block, when no agent serves it.
+///
+/// `options` describe this configuration, and are requested only if a plan is saved.
+///
+/// # Errors
+/// If the module's location cannot be determined, as when the `states` block is invalid.
+pub(crate) fn record_for_block(
+    providers: &KeyProviders<'_>,
+    caller: &Caller,
+    metadata: &mut StoredMetadata,
+    options: impl FnOnce() -> Result<Options>,
+) -> Result<()> {
+    if !caller.command.has("out") {
+        return Ok(());
     }
+
+    let options = options()?;
+    let lookup = Lookup::new(Environment::current(), Some(&options.path), options.lookup);
+    record(providers, &lookup, &Site::of(&lookup, caller)?, metadata);
+    Ok(())
 }

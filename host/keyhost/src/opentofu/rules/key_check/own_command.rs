@@ -24,9 +24,9 @@ use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::selection::{self, writer};
 use crate::keys::migration::{Migration, OtherMethod};
+use crate::keys::state::drift::access_changes;
 use crate::keys::team::branch;
 use crate::opentofu::agent::difference::{Comparison, Tofu};
-use crate::opentofu::agent::readers::access_changes;
 use crate::opentofu::runner::module::{Coverage, Module};
 use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::program;
@@ -160,76 +160,74 @@ fn selecting_variables<'a>(
     variables
 }
 
-impl KeyProviders<'_> {
-    /// Checks one of the files that `keyhost state` rewrites. If the user has named the
-    /// configuration (`is_named`), as with `--config`, `add_inputs` does not apply.
-    #[doc(hidden)]
-    pub fn check_state_file(
-        &self,
-        states: &StatePaths,
-        file: &Path,
-        is_named: bool,
-        rotation: Option<Rotation<'_>>,
-    ) -> Result<()> {
-        // A file that is no module's state has no `tofu` to compare with.
-        let Some(module) = states.module_of(file) else {
-            return Ok(());
-        };
+fn check_file(
+    providers: &KeyProviders<'_>,
+    environment: &Environment,
+    module: &Path,
+    rewrite: &Rewrite<'_>,
+    is_named: bool,
+    rotation: Option<Rotation<'_>>,
+) -> Result<()> {
+    let comparison = Comparison::within(providers, environment);
+    let apply = comparison.usual_command("apply");
+    let tofu = Tofu::usual(module, &apply);
+    let addresses = Vec::from_iter(writer(providers, &TargetName::State));
 
-        // The key file itself is compared when the file is encrypted.
-        refuse_outdated(branch::nearer_file(self, module))?;
-
-        let variables: Vec<_> = selection::command_variables(self)
-            .filter(|name| !states.declares_value(file, self.config, name))
-            .collect();
-        let rewrite = Rewrite {
-            variables: &variables,
-            // Any other file of the command may be the state of another backend or workspace.
-            coverage: Coverage {
-                has_other_locations: states.has_several_files,
-                has_other_workspaces: states.has_several_files,
-            },
-            workspace: None,
-        };
-        self.check_file(
-            &Environment::current(),
-            module,
-            &rewrite,
-            is_named,
-            rotation,
-        )
+    let mut doubts = Doubts::new(providers, module);
+    if !is_named {
+        doubts.add_inputs(&comparison, tofu, &addresses);
     }
+    doubts.add_rewrite(&comparison, tofu, &addresses, rewrite);
 
-    fn check_file(
-        &self,
-        environment: &Environment,
-        module: &Path,
-        rewrite: &Rewrite<'_>,
-        is_named: bool,
-        rotation: Option<Rotation<'_>>,
-    ) -> Result<()> {
-        let comparison = Comparison::within(self, environment);
-        let apply = comparison.usual_command("apply");
-        let tofu = Tofu::usual(module, &apply);
-        let addresses = Vec::from_iter(writer(self, &TargetName::State));
-
-        let mut doubts = Doubts::new(self, module);
-        if !is_named {
-            doubts.add_inputs(&comparison, tofu, &addresses);
+    let proof = match rotation {
+        Some((old, new)) => {
+            // `tofu` wraps an external provider's metadata in an entry of its own.
+            let (old, _) = unwrap(old.clone());
+            let (new, _) = unwrap(new.clone());
+            Proof::for_write(providers, &access_changes(&old, &new))
         }
-        doubts.add_rewrite(&comparison, tofu, &addresses, rewrite);
+        None => Proof::Unconfirmed,
+    };
+    judge_without_plan(&doubts, Action::Rewrites, proof)
+}
 
-        let proof = match rotation {
-            Some((old, new)) => {
-                // `tofu` wraps an external provider's metadata in an entry of its own.
-                let (old, _) = unwrap(old.clone());
-                let (new, _) = unwrap(new.clone());
-                Proof::for_write(self, &access_changes(&old, &new))
-            }
-            None => Proof::Unconfirmed,
-        };
-        judge_without_plan(&doubts, Action::Rewrites, proof)
-    }
+/// Checks one of the files that `keyhost state` rewrites. If the user has named the
+/// configuration (`is_named`), as with `--config`, `add_inputs` does not apply.
+pub fn check_state_file(
+    providers: &KeyProviders<'_>,
+    states: &StatePaths,
+    file: &Path,
+    is_named: bool,
+    rotation: Option<Rotation<'_>>,
+) -> Result<()> {
+    // A file that is no module's state has no `tofu` to compare with.
+    let Some(module) = states.module_of(file) else {
+        return Ok(());
+    };
+
+    // The key file itself is compared when the file is encrypted.
+    refuse_outdated(branch::nearer_file(providers, module))?;
+
+    let variables: Vec<_> = selection::command_variables(providers)
+        .filter(|name| !states.declares_value(file, providers.config, name))
+        .collect();
+    let rewrite = Rewrite {
+        variables: &variables,
+        // Any other file of the command may be the state of another backend or workspace.
+        coverage: Coverage {
+            has_other_locations: states.has_several_files,
+            has_other_workspaces: states.has_several_files,
+        },
+        workspace: None,
+    };
+    check_file(
+        providers,
+        &Environment::current(),
+        module,
+        &rewrite,
+        is_named,
+        rotation,
+    )
 }
 
 #[cfg(test)]

@@ -27,8 +27,8 @@ use keyhost_config::target::{NamedMethod, TargetName};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 
-use super::call::ResolvedCall;
-use super::provide::record_metadata;
+use super::check::record_metadata;
+use super::resolve::ResolvedCall;
 use crate::error::{Error, Result};
 use crate::keys::decision::Decision;
 use crate::keys::envelope::{Envelope, Identity, Kind, ParseExtent};

@@ -8,7 +8,7 @@
 //!
 //! A call of the generated `TF_ENCRYPTION` arrives through [`check_first_call`]. A module's own
 //! `encryption` block reaches [`check_inputs`] through the agent or, if there is none, through
-//! [`KeyProviders::check_inputs_for_tofu`].
+//! [`check_block_inputs`].
 //!
 //! A [`Unit`] is one state, with its module and configuration. Its *location* is its backend
 //! settings.
@@ -32,12 +32,11 @@ use crate::opentofu::agent::protocol::{Call, Role};
 use crate::opentofu::agent::secrets::check_hidden;
 use crate::opentofu::agent::selection_log::log_selection;
 use crate::opentofu::agent::{Agent, Options};
-use crate::opentofu::server::destination;
-use crate::opentofu::server::plan_location::{self, LocationRecord};
-use crate::opentofu::server::writes::{creates_missing_state, writes, written_backend};
+use crate::opentofu::rules::plan_location::{self, LocationRecord};
+use crate::opentofu::rules::writes::{creates_missing_state, writes, written_backend};
+use crate::opentofu::rules::{listed_states, losses};
 use crate::opentofu::state_resolution::backend::Backend;
 use crate::opentofu::state_resolution::caller::Caller;
-use crate::opentofu::state_resolution::command_line::CommandLine;
 use crate::opentofu::state_resolution::environment::Environment;
 use crate::opentofu::state_resolution::resolver::Unit;
 
@@ -142,14 +141,14 @@ impl CommandCheck<'_> {
             return Ok(());
         };
 
-        destination::check_access(unit, line)?;
+        losses::check_access(unit, line)?;
         self.check_key(session.providers(), &backend, action)?;
 
         // `rekey` lists a location once it has found a state there.
         if self.is_run_by_keyhost {
             return Ok(());
         }
-        destination::list_location(agent, unit, self.caller, self.theirs)
+        listed_states::list_location(agent, unit, self.caller, self.theirs)
     }
 
     /// `None` if the command encrypts nothing, not even the empty state that opening may create.
@@ -169,7 +168,7 @@ impl CommandCheck<'_> {
         (may_create && !self.is_run_by_keyhost).then_some(Action::CreatesIfMissing)
     }
 
-    /// If you add a doubt here, add it to [`KeyProviders::is_clear_without_location`] too.
+    /// If you add a doubt here, add it to [`is_clear_without_location`] too.
     fn check_key(
         &self,
         providers: &KeyProviders<'_>,
@@ -202,7 +201,7 @@ impl CommandCheck<'_> {
         let mut doubts = Doubts::new(providers, module);
         let has_right_config = doubts.is_empty();
 
-        // `call::check_call` has refused this for a write, but not for a state that may be missing.
+        // `request::check` has refused this for a write, but not for a state that may be missing.
         if let Err(error) = overridden::check(providers) {
             doubts.add(DoubtKind::Contradiction, error.explain());
         }
@@ -259,90 +258,95 @@ impl CommandCheck<'_> {
     }
 }
 
-impl KeyProviders<'_> {
-    /// Applies the agent's check of `TF_ENCRYPTION` to the `tofu` that started this process.
-    ///
-    /// # Errors
-    /// If it writes or creates a state, and the variable replaces the configured key, or there is
-    /// no method for states.
-    #[doc(hidden)]
-    pub fn check_override_for_tofu(
-        &self,
-        address: &Address,
-        options: impl FnOnce() -> Result<Options>,
-    ) -> Result<()> {
-        // A block that encrypts only plans requests no key for the state, so this is the only check.
-        let state = self.decide(&TargetName::State).map_err(Error::from);
-        let Err(error) = state.and_then(|_| overridden::check(self)) else {
-            return Ok(());
-        };
+/// Whether the caller's command is allowed, whatever backend it uses.
+///
+/// This is a shortcut for [`CommandCheck`], and must assume the worst wherever that uses the
+/// unit. It needs no `check_hidden`, because this process has the same environment as `tofu`.
+fn is_clear_without_location(
+    providers: &KeyProviders<'_>,
+    caller: &Caller,
+    environment: &Environment,
+    addresses: &[Address],
+) -> bool {
+    let comparison = Comparison::within(providers, environment);
+    let tofu = Tofu::typed(caller.directory(), &caller.command);
 
-        let may_write = CommandLine::of_tofu(&Environment::current())
-            .readings()
-            .iter()
-            .any(|reading| reading.stores_data() || reading.creates_workspace());
-        if may_write {
-            return Err(error);
-        }
+    let mut doubts = Doubts::new(providers, tofu.module);
+    doubts.add_inputs(&comparison, tofu, addresses);
+    // The backend can decide whether a command writes or creates a state, so assume both.
+    let is_outdated = !caller.command.only_prints_state()
+        && branch::outdated(providers, addresses, tofu.module).is_some();
 
-        // `tofu` requests no key for a state whose method is replaced, so any request must do.
-        self.check_inputs_for_tofu(address, options)
+    // These stand for `losses`, `listed_states`, `plan_location::mismatch` and the check of a
+    // leftover `TF_ENCRYPTION`, in that order.
+    let may_store = match caller.command.words()[..] {
+        [] => false,
+        ["init", ..] => true,
+        _ => caller.command.stores_data(),
+    };
+    let needs_location = may_store
+        && (losses::may_refuse(caller) || listed_states::has_list(providers))
+        || LocationRecord::of_plan(caller).is_some()
+        || overridden::check(providers).is_err();
+    doubts.is_empty() && !is_outdated && !needs_location
+}
+
+/// Applies the agent's comparison of inputs to the `tofu` that started this process. `options`
+/// describe this configuration.
+///
+/// # Errors
+/// If `tofu` would select another key.
+pub(crate) fn check_block_inputs(
+    providers: &KeyProviders<'_>,
+    caller: &Caller,
+    address: &Address,
+    options: impl FnOnce() -> Result<Options>,
+) -> Result<()> {
+    let addresses = slice::from_ref(address);
+    let environment = Environment::current();
+    let caller = caller.clone().with_environment(&environment);
+    let may_encrypt = !caller.command.only_prints_state();
+    // Most commands cause no doubt, and need no agent to find their location.
+    let is_clear = caller
+        .readings()
+        .all(|reading| is_clear_without_location(providers, &reading, &environment, addresses))
+        && (!may_encrypt || providers.odd_passphrase(address)?.is_none());
+    if is_clear {
+        return Ok(());
     }
 
-    /// Applies the agent's comparison of inputs to the `tofu` that started this process. `options`
-    /// describe this configuration.
-    ///
-    /// # Errors
-    /// If `tofu` would select another key.
-    #[doc(hidden)]
-    pub fn check_inputs_for_tofu(
-        &self,
-        address: &Address,
-        options: impl FnOnce() -> Result<Options>,
-    ) -> Result<()> {
-        let addresses = slice::from_ref(address);
-        let environment = Environment::current();
-        let caller = Caller::started_by_tofu(&environment).with_environment(&environment);
-        let may_encrypt = !caller.command.only_prints_state();
-        // Most commands cause no doubt, and need no agent to find their location.
-        let is_clear = caller
-            .readings()
-            .all(|reading| self.is_clear_without_location(&reading, &environment, addresses))
-            && (!may_encrypt || self.odd_passphrase(address)?.is_none());
-        if is_clear {
-            return Ok(());
-        }
+    // Only an agent can find the location and a Terragrunt unit's source.
+    let agent = Agent::new(options()?.context(providers.config.context().clone()))?;
+    let unit = agent.resolve(&caller)?;
+    check_inputs(&agent, &unit, &caller, addresses, KeySource::Keyhost)
+}
 
-        // Only an agent can find the location and a Terragrunt unit's source.
-        let agent = Agent::new(options()?.context(self.config.context().clone()))?;
-        let unit = agent.resolve(&caller)?;
-        check_inputs(&agent, &unit, &caller, addresses, KeySource::Keyhost)
+/// Applies the agent's check of `TF_ENCRYPTION` to the `tofu` that started this process.
+///
+/// # Errors
+/// If it writes or creates a state, and the variable replaces the configured key, or there is
+/// no method for states.
+pub(crate) fn check_block_override(
+    providers: &KeyProviders<'_>,
+    caller: &Caller,
+    address: &Address,
+    options: impl FnOnce() -> Result<Options>,
+) -> Result<()> {
+    // A block that encrypts only plans requests no key for the state, so this is the only check.
+    let state = providers.decide(&TargetName::State).map_err(Error::from);
+    let Err(error) = state.and_then(|_| overridden::check(providers)) else {
+        return Ok(());
+    };
+
+    let may_write = caller
+        .command
+        .readings()
+        .iter()
+        .any(|reading| reading.stores_data() || reading.creates_workspace());
+    if may_write {
+        return Err(error);
     }
 
-    /// Whether the caller's command is allowed, whatever backend it uses.
-    ///
-    /// This is a shortcut for [`CommandCheck`], and must assume the worst wherever that uses the
-    /// unit. It needs no `check_hidden`, because this process has the same environment as `tofu`.
-    fn is_clear_without_location(
-        &self,
-        caller: &Caller,
-        environment: &Environment,
-        addresses: &[Address],
-    ) -> bool {
-        let comparison = Comparison::within(self, environment);
-        let tofu = Tofu::typed(caller.directory(), &caller.command);
-
-        let mut doubts = Doubts::new(self, tofu.module);
-        doubts.add_inputs(&comparison, tofu, addresses);
-        // The backend can decide whether a command writes or creates a state, so assume both.
-        let is_outdated = !caller.command.only_prints_state()
-            && branch::outdated(self, addresses, tofu.module).is_some();
-
-        // These stand for `destination`, `plan_location::mismatch` and the check of a leftover
-        // `TF_ENCRYPTION`, in that order.
-        let needs_location = destination::needs_check(self, caller)
-            || LocationRecord::of_plan(caller).is_some()
-            || overridden::check(self).is_err();
-        doubts.is_empty() && !is_outdated && !needs_location
-    }
+    // `tofu` requests no key for a state whose method is replaced, so any request must do.
+    check_block_inputs(providers, caller, address, options)
 }

@@ -29,55 +29,51 @@ use crate::opentofu::state_resolution::standalone::is_terragrunt_unit;
 use crate::opentofu::state_resolution::survey::Survey;
 use crate::paths::canonical;
 
-impl Invocation {
-    /// Call this before `keyhost exec` starts the command.
-    ///
-    /// # Errors
-    /// If it is a `tofu` that would write an unencrypted state, or apply unauthenticated outputs.
-    #[doc(hidden)]
-    pub fn check_unprotected(&self, agent: &Agent) -> Result<()> {
-        let session = self.session(agent)?;
-        let module = canonical(&self.directory);
-        if writer(session.providers(), &TargetName::State).is_none() {
-            if self.mode == Mode::ReadWrite && self.command.stores_data() {
-                branch::check_plaintext(session.providers(), &module)?;
-            }
-            return Ok(());
+/// Call this before `keyhost exec` starts the command.
+///
+/// # Errors
+/// If it is a `tofu` that would write an unencrypted state, or apply unauthenticated outputs.
+pub fn check_unprotected(invocation: &Invocation, agent: &Agent) -> Result<()> {
+    let session = invocation.session(agent)?;
+    let module = canonical(&invocation.directory);
+    if writer(session.providers(), &TargetName::State).is_none() {
+        if invocation.mode == Mode::ReadWrite && invocation.command.stores_data() {
+            branch::check_plaintext(session.providers(), &module)?;
         }
+        return Ok(());
+    }
 
-        match self.mode {
-            Mode::ReadWrite => {
-                check_dependency_outputs(&module, &self.command, agent.environment())
-            }
-            Mode::Stateless => {
-                check_init_without_backend(&module, &self.command, agent.environment())
-            }
-            Mode::ReadOnly | Mode::Terraform | Mode::Wrapper => Ok(()),
+    match invocation.mode {
+        Mode::ReadWrite => {
+            check_dependency_outputs(&module, &invocation.command, agent.environment())
         }
+        Mode::Stateless => {
+            check_init_without_backend(&module, &invocation.command, agent.environment())
+        }
+        Mode::ReadOnly | Mode::Terraform | Mode::Wrapper => Ok(()),
     }
 }
 
-impl KeyProviders<'_> {
-    /// Call this when a module's own `encryption` block requests the state's new key.
-    ///
-    /// # Errors
-    /// If the `tofu` that started this process would save an unencrypted plan, or store data that
-    /// anyone could have forged.
-    #[doc(hidden)]
-    pub fn check_block_for_tofu(&self) -> Result<()> {
-        let environment = Environment::current();
-        let command = CommandLine::of_tofu(&environment);
-        if command.arguments().is_empty() || !uses_other_states(&command) {
-            return Ok(());
-        }
-
-        let module = canonical(Path::new(""));
-        check_dependency_outputs(&module, &command, &environment)?;
-        if command.has("out") {
-            check_plan_target(self, &module, &environment)?;
-        }
-        check_remote_default(self, &module, &environment)
+/// Call this when a module's own `encryption` block requests the state's new key.
+///
+/// # Errors
+/// If the `tofu` that started this process would save an unencrypted plan, or store data that
+/// anyone could have forged.
+pub(crate) fn check_block_targets(
+    providers: &KeyProviders<'_>,
+    command: &CommandLine,
+) -> Result<()> {
+    let environment = Environment::current();
+    if command.arguments().is_empty() || !uses_other_states(command) {
+        return Ok(());
     }
+
+    let module = canonical(Path::new(""));
+    check_dependency_outputs(&module, command, &environment)?;
+    if command.has("out") {
+        check_plan_target(providers, &module, &environment)?;
+    }
+    check_remote_default(providers, &module, &environment)
 }
 
 /// Whether the command may put the outputs of other states into its own state or plan.

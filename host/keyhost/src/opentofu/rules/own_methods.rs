@@ -1,14 +1,10 @@
-//! Checks that stop a `tofu` command at a key request, before it has changed anything.
+//! Applies [rule 1](crate::keys::decision) to a `tofu` whose `TF_ENCRYPTION` was generated from
+//! another module's configuration, or that has settings of its own.
 //!
-//! A later failure could keep `tofu` from saving the state of resources that it has already
-//! created. The checks are independent, and run in this order (4 and 5 only for the key that
-//! encrypts):
-//!
-//! 1. [`check_waiting`]: the state was rekeyed while `tofu` waited for its lock.
-//! 2. [`check_plaintext`]: `TF_ENCRYPTION` allows unencrypted data that this module does not.
-//! 3. [`check_dependency`]: a Terragrunt dependency could have any of several configurations.
-//! 4. [`check_backend`]: the backend gets the state unencrypted.
-//! 5. [`check_own_block`]: the module's own `encryption` block could no longer read the state.
+//! - [`check_plaintext`]: `TF_ENCRYPTION` allows unencrypted data that this module does not.
+//! - [`check_dependency`]: a Terragrunt dependency could have any of several configurations.
+//! - [`check_backend`]: the backend gets the state unencrypted.
+//! - [`check_own_block`]: the module's own `encryption` block could no longer read the state.
 //!
 //! A [`Unit`] is one state, with its module and its `keyhost.hcl`. A *target* is a kind of data
 //! that is encrypted: the state, the plan or a remote state.
@@ -17,83 +13,25 @@ use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
-use keyhost_secrets::message::message;
 
-use super::key_check::proof::Proof;
 use super::writes::{backend_after_command, writes};
 use crate::error::{Result, UnitError};
-use crate::keys::key_provider::metadata::StoredMetadata;
-use crate::keys::key_provider::selection::writer;
-use crate::opentofu::agent::protocol::{AllowedPlaintext, Call, NewPlans, RemoteDefault, Role};
-use crate::opentofu::agent::readers::access_changes;
+use crate::opentofu::agent::protocol::{AllowedPlaintext, Call, NewPlans, RemoteDefault};
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::state_resolution::caller::Caller;
 use crate::opentofu::state_resolution::lookup::Origin;
-use crate::opentofu::state_resolution::resolver::{Unit, module_suffix};
+use crate::opentofu::state_resolution::resolver::Unit;
 use crate::opentofu::state_resolution::survey::Survey;
-use crate::paths::shown;
 
 /// The name in [`TargetName::Remote`] that stands for the `default` of `remote_state_data_sources`.
 const REMOTE_DEFAULT: &str = "";
-
-/// Refuses a state that may have been rekeyed while `tofu` waited for its lock, because `tofu`
-/// would write it with the key from before. `stored` is the state's metadata.
-///
-/// `tofu` gets that key when it starts, and reads the state once it has the lock. So the sign is a
-/// local file that has changed in between.
-pub(super) fn check_waiting(
-    agent: &Agent,
-    unit: &Unit,
-    caller: &Caller,
-    call: &Call,
-    stored: Option<&StoredMetadata>,
-) -> Result<()> {
-    let stored = stored.filter(|stored| !stored.is_empty());
-    // A key provider gets metadata when `tofu` reads. The method `Decrypt` gets only ciphertext.
-    let reads_state = call.target == TargetName::State
-        && (stored.is_some() || matches!(call.role, Role::Decrypt));
-    let command = &caller.command;
-    if !reads_state || !writes(unit, command) {
-        return Ok(());
-    }
-
-    // `is_stale` covers data files such as a list of recipients, and `has_changed` all others.
-    let config = &unit.loaded.config;
-    if !config.is_stale() && !config.context().has_changed() {
-        return Ok(());
-    }
-
-    // The change is harmless if the state's metadata confirms the key that `tofu` writes with. If
-    // that key then fails to decrypt the state, `tofu` calls a fallback, which is refused below.
-    let session = agent.session(&unit.loaded);
-    if matches!(call.role, Role::Write { .. } | Role::Copy)
-        && let Some(stored) = stored
-        && let Some(address) = writer(session.providers(), &TargetName::State)
-    {
-        let changes = access_changes(stored, &agent.encryption_key(&session, &address)?.metadata);
-        if Proof::for_write(session.providers(), &changes) == Proof::Confirms {
-            return Ok(());
-        }
-    }
-
-    let message = message!(
-        "tofu would write the state{} with a key that may be outdated",
-        module_suffix(unit),
-        cause = format!(
-            "{} or a file that it uses changed after tofu started",
-            shown(&unit.loaded.path)
-        ),
-        help = "run the command again"
-    );
-    Err(UnitError::DifferentInputs(message).into())
-}
 
 /// Refuses a unit if `TF_ENCRYPTION` allows unencrypted data that the unit's own
 /// configuration does not.
 ///
 /// Under a wrapper such as Terragrunt, all units share one `TF_ENCRYPTION`, which was generated
 /// from the *root* configuration, where `keyhost exec` started.
-pub(super) fn check_plaintext(
+pub(crate) fn check_plaintext(
     agent: &Agent,
     unit: &Unit,
     caller: &Caller,
@@ -223,7 +161,7 @@ fn encrypts_own_plans(unit: &Unit) -> bool {
 
 /// Refuses a Terragrunt dependency that keyhost cannot identify, unless the repository has only one
 /// configuration that encrypts. Otherwise anyone with another one's key could forge its outputs.
-pub(super) fn check_dependency(agent: &Agent, unit: &Unit) -> Result<()> {
+pub(crate) fn check_dependency(agent: &Agent, unit: &Unit) -> Result<()> {
     if unit.site.origin != Origin::Dependency {
         return Ok(());
     }
@@ -242,7 +180,7 @@ pub(super) fn check_dependency(agent: &Agent, unit: &Unit) -> Result<()> {
 
 /// Refuses to store data in a backend that gets plaintext beside the encrypted state, as `cloud`
 /// and `remote` do. Reading works, so that the state can be moved elsewhere.
-pub(super) fn check_backend(unit: &Unit, caller: &Caller) -> Result<()> {
+pub(crate) fn check_backend(unit: &Unit, caller: &Caller) -> Result<()> {
     let backend = backend_after_command(unit);
     // A saved plan is a local file.
     let stores_state = writes(unit, &caller.command) && caller.command.words() != ["plan"];

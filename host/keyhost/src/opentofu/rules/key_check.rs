@@ -1,4 +1,4 @@
-//! Gives a state a key only if keyhost is sure that the key is right.
+//! **Rule 3: a state gets a key only if keyhost is sure that the key is right.**
 //!
 //! keyhost evaluates a key provider's block apart from `tofu`, so the two can see different values.
 //! For example, `tofu apply -var-file=prod.tfvars` may select a KMS key that keyhost's own inputs do
@@ -15,7 +15,7 @@
 
 pub(crate) mod own_command;
 pub(crate) mod proof;
-pub(super) mod tofu_command;
+pub(crate) mod tofu_command;
 
 mod doubts;
 mod verdict;

@@ -35,7 +35,7 @@ use crate::keys::team::metadata::GenerationRef;
 use crate::opentofu::agent::journal::EventKind;
 use crate::opentofu::agent::protocol::DecryptionKeys;
 use crate::opentofu::agent::{Agent, Session};
-use crate::opentofu::server::call::ResolvedCall;
+use crate::opentofu::request::resolve::ResolvedCall;
 use crate::opentofu::state_resolution::neighbour;
 use crate::opentofu::state_resolution::resolver::module_suffix;
 use crate::opentofu::state_resolution::state_list::key_files_in;

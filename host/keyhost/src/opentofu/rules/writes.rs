@@ -15,7 +15,7 @@ use crate::opentofu::state_resolution::caller::Caller;
 use crate::opentofu::state_resolution::command_line::CommandLine;
 use crate::opentofu::state_resolution::resolver::Unit;
 
-pub(super) fn writes(unit: &Unit, command: &CommandLine) -> bool {
+pub(crate) fn writes(unit: &Unit, command: &CommandLine) -> bool {
     // OpenTofu's versions can parse one command line differently, and all readings must agree.
     let is_dry_run = command
         .readings()
@@ -28,7 +28,7 @@ pub(super) fn writes(unit: &Unit, command: &CommandLine) -> bool {
 /// neither encrypts nor plans to. Even `output` counts if opening a missing state would create it.
 ///
 /// For an `init` that copies a state, this is the old backend, which still has that state.
-pub(super) fn written_backend(unit: &Unit, caller: &Caller) -> Option<Backend> {
+pub(crate) fn written_backend(unit: &Unit, caller: &Caller) -> Option<Backend> {
     let site = &unit.site;
     let command = &caller.command;
 
@@ -50,13 +50,13 @@ pub(super) fn written_backend(unit: &Unit, caller: &Caller) -> Option<Backend> {
 }
 
 /// The backend that a running `tofu init` configures, or else the module's current one.
-pub(super) fn backend_after_command(unit: &Unit) -> &Backend {
+pub(crate) fn backend_after_command(unit: &Unit) -> &Backend {
     let site = &unit.site;
     site.next_backend.as_ref().unwrap_or(&site.backend)
 }
 
 /// Whether the command writes an empty state to `backend`, if the unit has none there.
-pub(super) fn creates_missing_state(unit: &Unit, caller: &Caller, backend: &Backend) -> bool {
+pub(crate) fn creates_missing_state(unit: &Unit, caller: &Caller, backend: &Backend) -> bool {
     let command = &caller.command;
     let opens_state = match command.words()[..] {
         ["init", ..] if command.flag("backend") == Some(false) => false,
@@ -77,7 +77,7 @@ fn is_backend_unknown(unit: &Unit, caller: &Caller) -> bool {
 
 /// Whether the command is a `tofu init` that offers to copy a local state to a new backend. It
 /// copies those of all workspaces, whichever is selected.
-pub(super) fn copies_local_state(unit: &Unit, command: &CommandLine) -> bool {
+pub(crate) fn copies_local_state(unit: &Unit, command: &CommandLine) -> bool {
     let current = &unit.site.backend;
     let keeps_location = || backend_after_command(unit).covers(current);
     command.words().first() == Some(&"init")
