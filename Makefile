@@ -222,9 +222,9 @@ check-dependencies: setup
 	$(CARGO) deny --locked --manifest-path guest-providers/Cargo.toml check --config "$(CURDIR)/deny.toml" $(DENY)
 	@if $(CARGO) tree --locked --package keyhost --edges normal --prefix none | grep -E '^(clap|redis|keyhost-terraform-plugin) '; then \
 		echo "error: the keyhost library must not depend on these crates by default" >&2; exit 1; fi
-	@features() { $(CARGO) tree --locked --package $$1 --edges normal --invert keyhost --depth 0 --format '{f}'; }; \
+	@features() { $(CARGO) tree --locked --package $$1 --edges normal --invert keyhost-keys --depth 0 --format '{f}'; }; \
 		[ "$$(features terraform-provider-keyhost)" = "$$(features keyhost-cli)" ] || { \
-		echo "error: both programs must enable the same features of the keyhost library" >&2; exit 1; }
+		echo "error: both programs must enable the same features of keyhost-keys" >&2; exit 1; }
 	@features() { $(CARGO) tree --locked --workspace --edges $$1 --prefix none --format '{p} {f}' | sed 's/ (\*)$$//' | sort -u; }; \
 		if features no-dev | grep -vxF "$$(features normal,build,dev)"; then \
 		echo "error: a dev-dependency adds features to these crates, so the tests would compile them again" >&2; exit 1; fi

@@ -7,8 +7,8 @@ mod pinned;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use keyhost::unit::Evaluated;
 use keyhost_config::components::ComponentConfig;
+use keyhost_keys::evaluated::Evaluated;
 use keyhost_policy::grants::Grants;
 use keyhost_policy::kind::PluginKind;
 use keyhost_policy::limits::{Limit, Limits};
@@ -125,7 +125,6 @@ impl Harness {
 
     /// For an operator's case file: a missing case leads to a note instead of a failure. So does
     /// an attribute that selects the key, if the file declares nothing.
-    #[doc(hidden)]
     #[must_use]
     pub fn allowing_gaps(mut self, allows_gaps: bool) -> Self {
         self.allows_gaps = allows_gaps;
@@ -168,7 +167,6 @@ impl Harness {
     }
 
     /// Keeps compiled components in `cache`, and copies their log messages to `log`.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_host(mut self, cache: Cache, log: Option<Arc<dyn LogSink>>) -> Self {
         self.cache = Arc::new(cache);
@@ -253,7 +251,6 @@ impl Harness {
 
     /// Checks that `new` recovers the keys of `old`, also for the blocks that use the `installed`
     /// component in each environment. Their secrets are never read: test secrets stand in for them.
-    #[doc(hidden)]
     pub fn check_upgrade(
         &self,
         old: Release<'_>,

@@ -17,14 +17,15 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use keyhost::lone_component::{
-    DerivedKeys, LoneComponent, Provided as HostProvided, Settings as HostSettings,
-};
 use keyhost_config::Config;
 use keyhost_config::decode::{Decoded, KeySource};
 use keyhost_config::inputs::Inputs;
 use keyhost_config::source::{ConfigError, Source};
 use keyhost_config::syntax::Syntax;
+use keyhost_keys::lone_component::{
+    DerivedKeys, LoneComponent, Provided as HostProvided, Settings as HostSettings, key_outline,
+    stored_token,
+};
 use keyhost_policy::descriptor::Descriptor;
 use keyhost_policy::host_name::HostName;
 use keyhost_policy::kind::PluginKind;
@@ -32,8 +33,8 @@ use keyhost_policy::log::LogSink;
 use keyhost_sandbox::component::cache::Cache;
 use keyhost_sandbox::component::{Refused, Request};
 use keyhost_sandbox::engine::Engine;
-use keyhost_sandbox::observer::Observer;
-use keyhost_sandbox::plugins::component::Component;
+use keyhost_sandbox::observer::Instrument;
+use keyhost_sandbox::plugins::component::{Component, instrumented};
 use keyhost_sandbox::plugins::credentials_helper::{Answer, Change};
 use keyhost_secrets::crypto::kdf::Kdf;
 use keyhost_secrets::crypto::random;
@@ -98,7 +99,7 @@ impl HostedComponent {
             && component.contents().interface.imports_network();
         let examples = if may_use_examples { examples } else { &[] };
         let service = Arc::new(Service::new(mock, examples));
-        let component = component.with_observer(service.clone());
+        let component = instrumented(component, service.clone());
 
         Ok(Self {
             descriptor: call(|| component.describe_unchecked()),
@@ -158,7 +159,7 @@ impl HostedComponent {
     ) -> Result<(String, Option<Vec<u8>>), Failure> {
         let lone = self.unseeded()?;
         let host = host_name(host)?;
-        let (answer, token) = call(|| lone.token(&host_settings(settings), &host))?;
+        let (answer, token) = call(|| stored_token(&lone, &host_settings(settings), &host))?;
         Ok((
             source_name(answer),
             token.map(|token| token.expose().to_vec()),
@@ -169,7 +170,11 @@ impl HostedComponent {
     pub(crate) fn derivations(&self, settings: &Settings) -> Result<Vec<Kdf>, Failure> {
         let lone = self.unseeded()?;
         let provided = call(|| lone.provide(&host_settings(settings), None))?;
-        Ok(provided.outline().derivations.into_iter().rev().collect())
+        Ok(key_outline(&provided)
+            .derivations
+            .into_iter()
+            .rev()
+            .collect())
     }
 
     /// Whether the last request of this thread's last call for a key had a 4xx response.
@@ -196,11 +201,11 @@ impl HostedComponent {
     pub(crate) fn request_observed(
         &self,
         component: &Component,
-        observer: Arc<dyn Observer>,
+        observer: Arc<dyn Instrument>,
         settings: &Settings,
         metadata: Option<&str>,
     ) -> Result<HostProvided, Failure> {
-        let component = component.clone().with_observer(observer);
+        let component = instrumented(component.clone(), observer);
         let lone = LoneComponent::new(&component, self.descriptor()?);
         call(|| lone.provide(&host_settings(settings), metadata))
     }

@@ -14,9 +14,9 @@ mod echo;
 use std::sync::Arc;
 
 use http::Response;
-use keyhost::clock::WallClock;
-use keyhost::lone_component::Provided;
-use keyhost_sandbox::observer::Observer;
+use keyhost_keys::clock::WallClock;
+use keyhost_keys::lone_component::{Provided, key_outline};
+use keyhost_sandbox::observer::Instrument;
 use parking_lot::Mutex;
 
 use crate::context::{Context, with_decryption_keys};
@@ -154,13 +154,13 @@ impl Observed {
     pub(crate) fn is_derived(&self) -> bool {
         self.key
             .as_ref()
-            .is_ok_and(|key| !key.outline().derivations.is_empty())
+            .is_ok_and(|key| !key_outline(key).derivations.is_empty())
     }
 
     /// Whether both calls gave a key, and those are derived differently. Neither is computed.
     pub(crate) fn has_other_key(&self, usual: &Self) -> bool {
         match (&self.key, &usual.key) {
-            (Ok(key), Ok(usual)) => key.outline().digest != usual.outline().digest,
+            (Ok(key), Ok(usual)) => key_outline(key).digest != key_outline(usual).digest,
             _ => false,
         }
     }
@@ -238,12 +238,10 @@ struct Events {
 /// How many random bytes of one call are recorded. No limit counts those of `wasi:random`.
 const MAXIMUM_RANDOM: usize = 64 << 10;
 
-impl Observer for Player {
+impl Instrument for Player {
     fn secret(&self, secret: &[u8]) {
         self.events.lock().secrets.push(secret.to_vec());
     }
-
-    fn response(&self, _: u16) {}
 
     fn chosen_key(&self, key: &[u8]) {
         self.events.lock().chosen.push(key.to_vec());

@@ -4,7 +4,7 @@
 //! *simulated* from the examples in the case file. A check can set a [`Variation`] to see how the
 //! component handles an outage or an odd value.
 //!
-//! The sandbox calls [`Service`] as an [`Observer`], in this order for each HTTP request:
+//! The sandbox calls [`Service`] as an [`Instrument`], in this order for each HTTP request:
 //!
 //! 1. `outage` counts the request, and may fail it before it is sent, which skips the other steps.
 //! 2. `simulate` responds, unless the request goes to the mock.
@@ -16,7 +16,7 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use keyhost_sandbox::observer::{Observer, Outage};
+use keyhost_sandbox::observer::{Instrument, Outage};
 use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value;
 
@@ -227,7 +227,7 @@ impl Service {
     }
 }
 
-impl Observer for Service {
+impl Instrument for Service {
     fn secret(&self, secret: &[u8]) {
         SECRETS.with_borrow_mut(|secrets| secrets.push(secret.to_vec()));
     }
@@ -376,7 +376,7 @@ fn each_field(name: &str, value: &mut Value, visit: &mut impl FnMut(&str, &mut V
 
 #[cfg(test)]
 mod tests {
-    use keyhost_sandbox::observer::{Observer, Outage};
+    use keyhost_sandbox::observer::{Instrument, Outage};
     use serde_json::json;
 
     use super::{Service, Variation};

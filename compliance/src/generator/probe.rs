@@ -18,12 +18,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use keyhost::lone_component::{LoneComponent, Settings as HostSettings};
+use keyhost_keys::lone_component::{LoneComponent, Settings as HostSettings, describe_opening};
 use keyhost_policy::descriptor::{Attribute, Descriptor};
 use keyhost_policy::host_name::HostName;
 use keyhost_policy::kind::PluginKind;
 use keyhost_sandbox::fault::Fault;
-use keyhost_sandbox::plugins::component::Component;
+use keyhost_sandbox::plugins::component::{Component, instrumented, take_offline};
 use keyhost_sandbox::plugins::credentials_helper::Change;
 use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
 use keyhost_secrets::message::Explain;
@@ -145,7 +145,7 @@ impl<'a> Probe<'a> {
         attributes.retain(|attribute| kms.as_ref().is_none_or(|kms| kms.declares(attribute)));
 
         Some(Self {
-            component: hosted.component().clone().offline(),
+            component: take_offline(hosted.component().clone()),
             descriptor,
             attributes,
             kms,
@@ -300,7 +300,7 @@ impl<'a> Probe<'a> {
 
         Ok(Call {
             probe: self,
-            component: component.with_observer(recorder.clone()),
+            component: instrumented(component, recorder.clone()),
             settings: hosted::host_settings(&settings),
             recorder,
         })
@@ -503,7 +503,7 @@ fn run_lease(call: &Call<'_>) -> Result<Response, Refusal> {
     let component = call.component.clone().with_bucket(bucket.clone());
     let lone = LoneComponent::new(&component, call.probe.descriptor);
 
-    let (mut results, lease) = match call.run(|| lone.describe_opening(&call.settings, START)) {
+    let (mut results, lease) = match call.run(|| describe_opening(&lone, &call.settings, START)) {
         Ok(opened) => opened,
         // The probe fails every request, so this error is expected. The request is the effect.
         Err(Refusal::Failed(message)) if call.request().is_some() => {

@@ -1,6 +1,6 @@
 //! The values to try for an attribute, the most promising first.
 
-use keyhost::key_provider::kms::neighbours;
+use keyhost_keys::kms::neighbours;
 use keyhost_policy::descriptor::{Attribute, AttributeType};
 use serde_json::{Value, json};
 

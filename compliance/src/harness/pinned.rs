@@ -15,7 +15,7 @@ use keyhost_config::components::{ComponentConfig, ComponentSource, Signer};
 use keyhost_config::paths::{canonical, identity};
 use keyhost_policy::limits::{Limit, Limits};
 use keyhost_sandbox::component::Refused;
-use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::message::{Explain, Message, command, message};
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::{file, shown_text};
 
@@ -23,7 +23,6 @@ use super::{Grant, Harness, LoadedCases};
 use crate::report::{Report, ReportedBlock};
 
 /// The blocks that pin one digest with the same grants.
-#[doc(hidden)]
 pub struct Pinned {
     grants: Vec<Grant>,
     /// The highest of each limit in any block, and at least its default.
@@ -118,7 +117,6 @@ impl Harness {
     ///
     /// `download` gets a block with a `source`, and its configuration's directory. It must verify the
     /// pin and the signer, and return a file that has any published case file beside it.
-    #[doc(hidden)]
     pub fn test_pinned<F: AsRef<Path>>(
         &self,
         pinned: &Pinned,
@@ -302,12 +300,13 @@ impl PinnedBlock {
         }
 
         let command = match self.origin {
-            Origin::Registry { .. } => "add",
-            Origin::File(_) => "pin",
+            Origin::Registry { .. } => command!("add"),
+            Origin::File(_) => command!("pin"),
         };
         Err(message!(
             "the block has no sha256",
-            help = "review the component, then pin it with `keyhost {command}`"
+            help = "review the component, then pin it with `{}`",
+            command
         ))
     }
 

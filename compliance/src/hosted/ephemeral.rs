@@ -4,10 +4,10 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use keyhost::clock::WallClock;
-use keyhost::lone_component::{LoneComponent, Settings};
+use keyhost_keys::clock::WallClock;
+use keyhost_keys::lone_component::{LoneComponent, Settings};
 use keyhost_policy::descriptor::Descriptor;
-use keyhost_sandbox::observer::{Observer, Outage};
+use keyhost_sandbox::observer::{Instrument, Outage};
 use keyhost_sandbox::plugins::component::Component;
 use keyhost_sandbox::plugins::ephemeral_resource::Lease;
 use keyhost_secrets::crypto::random;

@@ -9,10 +9,12 @@
 //! fields of the unwrap request in its description, where the host validates them at once. For the
 //! first interface, some faults show only in an unwrap request, so they need extra steps here.
 
-use keyhost::key_provider::kms::{
+use keyhost_keys::kms::{
     Error, KmsComponent, Protocol, Response, Rule, StoredParts, Transport,
+    approve_any_stored_value, check_key_is_named, reaches_request, stored_parts, unknown_key_field,
 };
 use keyhost_policy::descriptor::Descriptor;
+use keyhost_sandbox::component::imports::is_kms_v2;
 use keyhost_sandbox::plugins::component::{Component, Usage};
 use keyhost_secrets::secret::Secret;
 use serde_json::Value;
@@ -38,7 +40,7 @@ impl HostedKms {
         Self {
             component: KmsComponent::new(component, declared),
             replay: Replay::new(exchanges),
-            is_first_interface: !component.contents().interface.is_kms_v2(),
+            is_first_interface: !is_kms_v2(&component.contents().interface),
         }
     }
 
@@ -60,7 +62,7 @@ impl HostedKms {
         settings: &Settings,
     ) -> Result<Protocol, KmsFailure> {
         let mut protocol = self.configure(settings)?;
-        protocol.approve_any_stored_value();
+        approve_any_stored_value(&mut protocol);
         Ok(protocol)
     }
 
@@ -176,7 +178,7 @@ impl HostedKms {
     /// The field for the data key, if the operator must confirm it.
     pub(crate) fn unknown_key_field(&self, settings: &Settings) -> Option<String> {
         let protocol = self.configure_unrestricted(settings).ok()?;
-        protocol.unknown_key_field().map(str::to_owned)
+        unknown_key_field(&protocol).map(str::to_owned)
     }
 
     /// Checks that the unwrap request for a new key names the master key that wrapped it.
@@ -187,8 +189,7 @@ impl HostedKms {
         }
 
         let metadata = self.decide(settings, None)?.metadata.unwrap_or_default();
-        self.configure_unrestricted(settings)?
-            .check_key_is_named(&metadata)
+        check_key_is_named(&self.configure_unrestricted(settings)?, &metadata)
             .map_err(|error| failure(error, FailureKind::Failure))
     }
 
@@ -209,7 +210,7 @@ impl HostedKms {
         // here too.
         let parts = protocol
             .unwrap_request(metadata)
-            .and_then(|_| protocol.stored_parts(metadata))
+            .and_then(|_| stored_parts(&protocol, metadata))
             .map(|(parts, _usage)| parts)
             .map_err(|error| unwrap_failure(error).into_failure());
         Some(parts)
@@ -225,7 +226,7 @@ impl HostedKms {
         metadata: Option<&str>,
     ) -> Option<bool> {
         let component = self.component.as_ref().ok()?;
-        component.reaches_request(&settings.attributes, attribute, others, metadata)
+        reaches_request(component, &settings.attributes, attribute, others, metadata)
     }
 }
 

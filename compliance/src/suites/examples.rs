@@ -12,7 +12,9 @@ use std::cell::RefCell;
 
 use keyhost_policy::kind::PluginKind;
 use keyhost_sandbox::plugins::ephemeral_resource::Lease;
-use keyhost_secrets::crypto::kdf::Kdf;
+use keyhost_secrets::crypto::kdf::{
+    Kdf, algorithm_costs, algorithm_name, hash_function_of, info_of,
+};
 use serde_json::{Map, Value, json};
 
 use crate::case::example::{Delay, Derivation, Example, Fails};
@@ -291,14 +293,13 @@ fn arguments(kdf: &Kdf) -> Map<String, Value> {
     };
 
     let algorithm = &kdf.algorithm;
-    let mut arguments = json!({ "function": algorithm.name().to_lowercase() });
-    for (name, cost) in algorithm.costs() {
+    let mut arguments = json!({ "function": algorithm_name(algorithm).to_lowercase() });
+    for (name, cost) in algorithm_costs(algorithm) {
         arguments[name] = cost.into();
     }
 
-    arguments["info"] = algorithm.info().map(text).into();
-    arguments["hash"] = algorithm
-        .hash_function()
+    arguments["info"] = info_of(algorithm).map(text).into();
+    arguments["hash"] = hash_function_of(algorithm)
         .map(|hash| hash.name().to_lowercase())
         .into();
     arguments["length"] = kdf.length.into();

@@ -3,12 +3,12 @@
 use std::path::Path;
 
 use divan::Bencher;
-use keyhost::key_provider::metadata;
 use keyhost_config::Config;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::reference::Address;
 use keyhost_config::source::Source;
 use keyhost_config::syntax::Syntax;
+use keyhost_keys::key_provider::metadata;
 use keyhost_policy::descriptor::{Attribute, AttributeType, Descriptor};
 use keyhost_policy::limits::Limits;
 

@@ -24,12 +24,11 @@ mod words;
 
 use std::path::{Path, PathBuf};
 
-use keyhost::key_provider::KeyProviders;
-use keyhost::tofu::advice_before_rekey;
-use keyhost::tofu::diagnosis::Finding;
-use keyhost::unit;
 use keyhost_config::paths::{canonical, identity};
+use keyhost_keys::key_provider::KeyProviders;
 use keyhost_secrets::message::{Advice, Message};
+use keyhost_tofu::diagnosis::Finding;
+use keyhost_tofu::{advice_before_rekey, unit};
 use serde::{Deserialize, Serialize};
 
 use crate::operands::{in_shell, parent};
@@ -81,7 +80,6 @@ impl CommandContext {
     /// The text of the advice, with each command completed.
     pub(crate) fn complete(&self, advice: &Advice) -> String {
         let context = self.clone().among_commands(advice.commands().len());
-        keyhost_secrets::message::trace_command(advice); //TRACE
         advice.render(|plain| context.command(plain))
     }
 

@@ -17,12 +17,12 @@ use std::time::Duration;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::{ArgValueCandidates, ArgValueCompleter, Shell};
-use keyhost::defaults;
-use keyhost::recovery::RecoveryIdentity;
-use keyhost::tofu::{Callback, Migration, OtherMethod};
 use keyhost_compliance::mock::Mock;
 use keyhost_config::reference::Address;
+use keyhost_keys::migration::{Migration, OtherMethod};
+use keyhost_keys::recovery::RecoveryIdentity;
 use keyhost_policy::kind::PluginKind;
+use keyhost_tofu::{Callback, defaults};
 
 use crate::componentize::Wasi;
 use crate::contract::Kind;
@@ -283,7 +283,7 @@ pub(crate) enum Data {
     Remote,
 }
 
-impl From<Data> for keyhost::tofu::Data {
+impl From<Data> for keyhost_tofu::Data {
     fn from(data: Data) -> Self {
         match data {
             Data::State => Self::State,

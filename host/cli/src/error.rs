@@ -3,13 +3,13 @@
 use std::error::Error;
 use std::io::{self, ErrorKind};
 
-use keyhost::credentials::object::ObjectError;
-use keyhost::envelope::EnvelopeError;
-use keyhost::error::Blame;
-use keyhost::external_key_provider::ExternalError;
 use keyhost_compliance::case::CaseError;
 use keyhost_compliance::runner::UnknownName;
 use keyhost_config::source::ConfigError;
+use keyhost_keys::credentials::object::ObjectError;
+use keyhost_keys::envelope::EnvelopeError;
+use keyhost_keys::error::Blame;
+use keyhost_keys::external_key_provider::ExternalError;
 use keyhost_policy::host_name::InvalidHost;
 use keyhost_sandbox::component::Refused;
 use keyhost_secrets::message::{Advice, Explain, Message, advice, command, message};
@@ -96,7 +96,7 @@ impl SeveralFailed {
 /// A refusal of a component, which has the exit code [`REFUSED`].
 pub(crate) fn refused_component(message: Message) -> anyhow::Error {
     let blame = Blame::Component;
-    keyhost::Error::Other { message, blame }.into()
+    keyhost_keys::error::Error::Other { message, blame }.into()
 }
 
 /// Ends a command with the exit code of errors that it has already printed.
@@ -142,7 +142,7 @@ pub(crate) fn exit_code(error: &anyhow::Error) -> u8 {
             ErrorKind::NotFound => 127,
             _ => 126,
         }
-    } else if let Some(error) = error.downcast_ref::<keyhost::Error>() {
+    } else if let Some(error) = error.downcast_ref::<keyhost_keys::error::Error>() {
         match error.blame() {
             Blame::Configuration => CONFIGURATION,
             Blame::Component => REFUSED,
@@ -192,16 +192,16 @@ fn explain_one(error: &(dyn Error + 'static)) -> Message {
         UsageError,
         StartFailed,
         io::Error,
-        keyhost::Error,
-        keyhost::TeamError,
+        keyhost_keys::error::Error,
+        keyhost_keys::team::error::TeamError,
         keyhost_native::Error,
-        keyhost::key_provider::KeyError,
-        keyhost::inventory::Gap,
-        keyhost::tofu::RekeyError,
-        keyhost::tofu::TofuError,
-        keyhost::unit::UnitError,
-        keyhost::key_provider::kms::Error,
-        keyhost::key_provider::metadata::MetadataError,
+        keyhost_keys::key_provider::KeyError,
+        keyhost_tofu::inventory::Gap,
+        keyhost_keys::error::RekeyError,
+        keyhost_keys::error::TofuError,
+        keyhost_keys::error::UnitError,
+        keyhost_keys::kms::Error,
+        keyhost_keys::key_provider::metadata::MetadataError,
         UnknownName,
         InvalidHost,
         keyhost_policy::limits::LimitExceeded,
@@ -223,10 +223,10 @@ fn explain_one(error: &(dyn Error + 'static)) -> Message {
 }
 
 fn general_help(error: &anyhow::Error) -> Option<Advice> {
-    if let Some(error) = error.downcast_ref::<keyhost::Error>() {
+    if let Some(error) = error.downcast_ref::<keyhost_keys::error::Error>() {
         error.help()
     } else if let Some(error) = error.downcast_ref::<EnvelopeError>() {
-        keyhost::Error::from(error.clone()).help()
+        keyhost_keys::error::Error::from(error.clone()).help()
     } else if let Some(error) = error.downcast_ref::<ConfigError>() {
         if error.is_unreadable() {
             Some("check the path and the file's permissions".into())

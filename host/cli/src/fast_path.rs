@@ -5,7 +5,7 @@ use std::env;
 use std::ffi::OsString;
 
 use clap::Parser;
-use keyhost::tofu::Callback;
+use keyhost_tofu::Callback;
 
 use crate::cli::{Cli, Command, External, Global};
 use crate::commands::{self, exec, external};

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context, ensure};
-use keyhost::file::{Content, Warning};
+use keyhost_keys::file::{Content, Warning};
 use keyhost_secrets::message::message;
 use keyhost_secrets::process::is_output_closed;
 use keyhost_secrets::{file, shown_text, terminal};
@@ -18,7 +18,7 @@ use crate::error::UsageError;
 use crate::stderr;
 
 pub(crate) use crate::operands::{in_shell, is_standard_stream, parent};
-pub(crate) use keyhost::file::Access;
+pub(crate) use keyhost_keys::file::Access;
 pub(crate) use keyhost_secrets::shown_text::path as shown;
 
 /// The maximum size of an input, in bytes.
@@ -104,7 +104,7 @@ fn write(path: &Path, content: Content<'_>, access: Access) -> io::Result<()> {
         Err(error) => return Err(error),
     }
 
-    warn(path, &keyhost::file::replace(path, content, access)?);
+    warn(path, &keyhost_keys::file::replace(path, content, access)?);
     Ok(())
 }
 

@@ -21,19 +21,20 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use clap::ValueEnum;
-use keyhost::tofu::Encryption;
-use keyhost::{Callbacks, defaults, storage, unit};
 use keyhost_config::Config;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::source::Source;
 use keyhost_config::syntax::Syntax;
+use keyhost_keys::callbacks::Callbacks;
+use keyhost_keys::storage;
 use keyhost_sandbox::component::Request;
-use keyhost_sandbox::component::cache::Cache;
+use keyhost_sandbox::component::cache::{Cache, announcing};
 use keyhost_sandbox::engine::Engine;
 use keyhost_sandbox::plugins::component::Component;
 use keyhost_secrets::message::Message;
 use keyhost_secrets::terminal;
 use keyhost_storage::Storage;
+use keyhost_tofu::{Encryption, defaults, unit};
 use parking_lot::Mutex;
 use serde_json::{Map, Value};
 
@@ -126,7 +127,7 @@ impl Global {
     fn load_config_by(
         &self,
         inputs: &Inputs,
-        load: impl FnOnce(&Path, bool) -> keyhost::Result<Config>,
+        load: impl FnOnce(&Path, bool) -> keyhost_keys::error::Result<Config>,
     ) -> anyhow::Result<Config> {
         let path = self
             .find_config(Path::new(""))
@@ -225,9 +226,9 @@ impl Global {
 
 /// Converts an error to `anyhow`. A `ConfigError` is unwrapped first, because it then gets a more
 /// specific `help:` line.
-pub(crate) fn unwrap_config_error(error: keyhost::Error) -> anyhow::Error {
+pub(crate) fn unwrap_config_error(error: keyhost_keys::error::Error) -> anyhow::Error {
     match error {
-        keyhost::Error::Config(error) => error.into(),
+        keyhost_keys::error::Error::Config(error) => error.into(),
         error => error.into(),
     }
 }
@@ -237,7 +238,7 @@ fn cache(directory: Option<PathBuf>) -> Cache {
         Some(directory) => Cache::new(directory, Box::new(stderr::warning_once)),
         None => Cache::none(),
     };
-    cache.announcing(|name| {
+    announcing(cache, |name| {
         stderr::on_terminal(&format!(
             "compiling the component \"{name}\" for its first use"
         ))

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::mem;
 use std::path::Path;
 
-use keyhost::tofu::program::is_named_tofu;
+use keyhost_tofu::program::is_named_tofu;
 
 use crate::error::UsageError;
 

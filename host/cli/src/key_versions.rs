@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use keyhost::tofu::MemberVersion;
+use keyhost_keys::team::versions::MemberVersion;
 use keyhost_secrets::message::{Message, command, message};
 
 use crate::advice::CommandContext;

@@ -13,13 +13,17 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use anyhow::{bail, ensure};
-use keyhost::inventory::{Entry, Gap, Inventory, Location, Schedule, Skipped, Verdict};
-use keyhost::team::Selector;
-use keyhost::tofu::{Encryption, Migration, Module};
 use keyhost_config::workspace;
+use keyhost_keys::migration::Migration;
 use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::shown_text::sanitize;
 use keyhost_secrets::terminal;
+use keyhost_tofu::inventory::{
+    Entry, Gap, Inventory, Location, Schedule, Skipped, Verdict, describe_among, for_key_file,
+    visit_states, with_jobs,
+};
+use keyhost_tofu::team_commands::{Selector, key_selector};
+use keyhost_tofu::{Encryption, Module};
 
 use crate::advice::{self, CommandContext};
 use crate::cli::{Global, Modules};
@@ -49,12 +53,12 @@ pub(crate) fn inventory_with_options<'a>(
     encryption: Encryption,
     migration: Migration,
 ) -> anyhow::Result<Inventory<'a>> {
-    let mut inventory = inventory(global, encryption, migration)?.jobs(arguments.jobs);
+    let mut inventory = with_jobs(inventory(global, encryption, migration)?, arguments.jobs);
     if let Some(program) = &arguments.tofu {
         inventory = inventory.program(program);
     }
     if let Some(path) = &arguments.key_file {
-        inventory = inventory.key_file(path.clone());
+        inventory = for_key_file(inventory, path.clone());
     }
     Ok(inventory)
 }
@@ -100,7 +104,7 @@ pub(crate) fn visit<T: Send>(
     arguments: &Modules,
     purpose: ScanPurpose,
     inventory: &mut Inventory<'_>,
-    work: impl Fn(&Module<'_>, &str) -> keyhost::Result<T> + Sync,
+    work: impl Fn(&Module<'_>, &str) -> keyhost_keys::error::Result<T> + Sync,
     mut report: impl FnMut(&Place<'_>, anyhow::Result<T>) -> anyhow::Result<()> + Send,
 ) -> anyhow::Result<Gaps> {
     let (entries, mut gaps) = scan(global, inventory, arguments, purpose)?;
@@ -119,12 +123,12 @@ pub(crate) fn visit<T: Send>(
         // unless the error comes from working on the state itself.
         Err(error) if terminal::is_interrupted() => Err(error),
         // Any other result, even a failure, is paired with the team key file that its advice needs.
-        result => Ok((result, module.key_selector(workspace))),
+        result => Ok((result, key_selector(module, workspace))),
     };
 
     let mut last_entry = None;
     let mut outcome = Ok(());
-    inventory.visit(entries, &schedule, work, |visited| {
+    visit_states(inventory, entries, &schedule, work, |visited| {
         // The bar counts locations, and each is visited once per workspace.
         if last_entry != Some(visited.entry) {
             last_entry = Some(visited.entry);
@@ -145,7 +149,7 @@ pub(crate) fn visit<T: Send>(
             key,
         };
         // An error without a workspace concerns the whole module, such as its configuration. A
-        // bare `ConfigError` gets a more specific `help:` line than one inside `keyhost::Error`.
+        // bare `ConfigError` gets a more specific `help:` line than one inside `keyhost_keys::error::Error`.
         let result = result.map_err(|error| match place.workspace {
             Some(_) => error.into(),
             None => unwrap_config_error(error),
@@ -347,7 +351,7 @@ impl Label {
                 Self {
                     directory: entry.directory.clone(),
                     location: match location(entry) {
-                        Some(own) if siblings.len() > 1 => Some(own.describe_among(&others)),
+                        Some(own) if siblings.len() > 1 => Some(describe_among(own, &others)),
                         _ => None,
                     },
                 }

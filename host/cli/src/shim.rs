@@ -7,11 +7,11 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, ensure};
-use keyhost::agent::SOCKET_VARIABLE;
-use keyhost::tofu::program::{self, is_named_tofu};
-use keyhost::tofu::{Invocation, Mode};
 use keyhost_config::inputs::TF_ENCRYPTION;
+use keyhost_keys::agent::SOCKET_VARIABLE;
 use keyhost_secrets::message::message;
+use keyhost_tofu::program::is_named_tofu;
+use keyhost_tofu::{Invocation, Mode, program};
 
 use crate::error::StartFailed;
 use crate::files;
@@ -103,5 +103,8 @@ fn needs_exec(command: &[OsString]) -> bool {
     }
 
     is_set("KEYHOST_CONFIG")
-        || !matches!(keyhost::unit::find_config(&invocation.directory), Ok(None))
+        || !matches!(
+            keyhost_tofu::unit::find_config(&invocation.directory),
+            Ok(None)
+        )
 }

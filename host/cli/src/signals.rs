@@ -32,7 +32,7 @@ pub(crate) fn clean_up_on_exit() -> anyhow::Result<()> {
                 // Printing waits for a prompt to end, but the next signal must not.
                 let _ = background::start(|| stderr::on_terminal(STOPPING));
             } else {
-                keyhost::tofu::clean_up_before(|| drop(emulate_default_handler(signal)));
+                keyhost_tofu::clean_up_before(|| drop(emulate_default_handler(signal)));
             }
         }
     })

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::io::{IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use keyhost::log_file;
+use keyhost_keys::log_file;
 use keyhost_policy::log::{Crash, Level, LogSink};
 use keyhost_secrets::message::{Advice, Message, help_line, message};
 use keyhost_secrets::{shown_text, terminal};

@@ -6,7 +6,6 @@ pub mod decode;
 pub mod method;
 pub(crate) mod plugins;
 pub mod recovery;
-#[doc(hidden)]
 pub mod states;
 pub mod storage;
 pub mod target;

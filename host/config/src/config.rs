@@ -3,12 +3,12 @@
 //! Loading merges the files with `TF_ENCRYPTION`, and decodes the `component` and `storage` blocks.
 //! Key providers and methods are evaluated only when they are used.
 
-mod attributes;
-mod dependencies;
-mod review;
-mod secrets;
-mod tokens;
-mod variables;
+pub(crate) mod attributes;
+pub(crate) mod dependencies;
+pub(crate) mod review;
+pub(crate) mod secrets;
+pub(crate) mod tokens;
+pub(crate) mod variables;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -82,9 +82,8 @@ impl Config {
             config.without_override = Self::read(context, path, &inputs).ok().map(Box::new);
 
             // A write compares the replaced settings, which must therefore be this workspace's.
-            config.depends_on_workspace |= config
-                .without_override()
-                .is_some_and(Self::depends_on_workspace);
+            config.depends_on_workspace |=
+                without_override(&config).is_some_and(Self::depends_on_workspace);
         }
 
         Ok(config)
@@ -103,32 +102,6 @@ impl Config {
         let mut sources = Sources::new(source.name().to_owned());
         let body = assemble::text(&mut sources, source, syntax)?;
         Self::assemble(sources, body, directory, &[], inputs)
-    }
-
-    /// Loads another configuration, to compare it with this one. It gets the same workspace and the
-    /// supplied values that are not secret. It may be untrusted, so it runs no variable's `command`.
-    ///
-    /// # Errors
-    /// [`ConfigError`] with the location of the problem.
-    #[doc(hidden)]
-    pub fn load_for_comparison(&self, path: &Path) -> Result<Self, ConfigError> {
-        let values = self.scope.variable_names().filter_map(|name| {
-            let variable = self.scope.variable(name)?;
-            if variable.is_sensitive || variable.origin == Origin::Default {
-                return None;
-            }
-
-            let value = serde_json::to_value(variable.value.as_ref()?.plain_exact()).ok()?;
-            Some((name.to_owned(), value))
-        });
-        let inputs = Inputs {
-            read: Some(values.collect()),
-            ..Inputs::default()
-        };
-
-        let mut context = Context::default().beside(path);
-        context.workspace.clone_from(&self.context().workspace);
-        Self::read(&context, path, &inputs)
     }
 
     fn read(context: &Context, path: &Path, inputs: &Inputs) -> Result<Self, ConfigError> {
@@ -214,19 +187,6 @@ impl Config {
         })
     }
 
-    /// The `keyhost.hcl` or other configuration file that was loaded, if any.
-    #[doc(hidden)]
-    pub fn file(&self) -> Option<&Path> {
-        self.file.as_deref()
-    }
-
-    /// Whether this is a module's own `encryption` block, whose settings mean what they do in
-    /// OpenTofu.
-    #[doc(hidden)]
-    pub fn is_module(&self) -> bool {
-        self.is_module
-    }
-
     /// The context in which the configuration was loaded.
     pub fn context(&self) -> &Context {
         &self.sources.context
@@ -240,36 +200,6 @@ impl Config {
     /// Whether `TF_ENCRYPTION` replaced a setting in the keyhost configuration file.
     pub fn is_overridden(&self) -> bool {
         !self.overridden.is_empty()
-    }
-
-    /// The setting through which `TF_ENCRYPTION` replaced a target's key: its `method`, or that
-    /// method's `keys`.
-    #[doc(hidden)]
-    pub fn overridden_key(&self, name: &TargetName) -> Option<String> {
-        let (block, _) = self.target_block(name)?;
-        let (method, _) = self
-            .method_block(&block.body.attribute("method")?.value)
-            .ok()?;
-
-        // The variable adds a block for a target that would have had the key of `state`.
-        if let Some(file) = self.without_override()
-            && !file.has_target(name)
-            && let Ok(implied) = file.target(name)
-            && implied.methods[0].address != method
-        {
-            return Some(format!("{name}.method"));
-        }
-
-        [format!("{name}.method"), format!("{method}.keys")]
-            .into_iter()
-            .find(|setting| self.overridden.contains(setting))
-    }
-
-    /// The same configuration loaded without `TF_ENCRYPTION`. `None` unless the variable replaced
-    /// a setting, and the configuration loads without it.
-    #[doc(hidden)]
-    pub fn without_override(&self) -> Option<&Self> {
-        self.without_override.as_deref()
     }
 
     /// Whether a data file has changed since it was read: a variable's `file`, a file that an
@@ -374,12 +304,6 @@ impl Config {
         &self.storage.backend
     }
 
-    /// Why the store's URL has no value.
-    #[doc(hidden)]
-    pub fn storage_error(&self) -> Option<&ConfigError> {
-        self.storage.url_error.as_ref()
-    }
-
     /// The TLS client certificate for a Redis store.
     pub fn storage_client_certificate(&self) -> Option<&ClientCertificate> {
         self.storage.client_certificate.as_ref()
@@ -406,12 +330,6 @@ impl Config {
     /// Whether a target is configured.
     pub fn has_target(&self, name: &TargetName) -> bool {
         self.target_block(name).is_some()
-    }
-
-    /// Whether a target has a block, or [takes its methods](Config::target) from `state`.
-    #[doc(hidden)]
-    pub fn has_methods(&self, name: &TargetName) -> bool {
-        self.methods_block(name).is_some()
     }
 
     /// The block with a target's methods, and whether the target is enforced.
@@ -527,6 +445,80 @@ impl Config {
             declared: Some(&self.blocks),
         }
     }
+}
+
+/// Whether a target has a block, or [takes its methods](Config::target) from `state`.
+pub fn has_methods(config: &Config, name: &TargetName) -> bool {
+    config.methods_block(name).is_some()
+}
+
+/// Why the store's URL has no value.
+pub fn storage_error(config: &Config) -> Option<&ConfigError> {
+    config.storage.url_error.as_ref()
+}
+
+/// The same configuration loaded without `TF_ENCRYPTION`. `None` unless the variable replaced
+/// a setting, and the configuration loads without it.
+pub fn without_override(config: &Config) -> Option<&Config> {
+    config.without_override.as_deref()
+}
+
+/// The setting through which `TF_ENCRYPTION` replaced a target's key: its `method`, or that
+/// method's `keys`.
+pub fn overridden_key(config: &Config, name: &TargetName) -> Option<String> {
+    let (block, _) = config.target_block(name)?;
+    let (method, _) = config
+        .method_block(&block.body.attribute("method")?.value)
+        .ok()?;
+
+    // The variable adds a block for a target that would have had the key of `state`.
+    if let Some(file) = without_override(config)
+        && !file.has_target(name)
+        && let Ok(implied) = file.target(name)
+        && implied.methods[0].address != method
+    {
+        return Some(format!("{name}.method"));
+    }
+
+    [format!("{name}.method"), format!("{method}.keys")]
+        .into_iter()
+        .find(|setting| config.overridden.contains(setting))
+}
+
+/// Whether this is a module's own `encryption` block, whose settings mean what they do in
+/// OpenTofu.
+pub fn is_module_config(config: &Config) -> bool {
+    config.is_module
+}
+
+/// The `keyhost.hcl` or other configuration file that was loaded, if any.
+pub fn file_path(config: &Config) -> Option<&Path> {
+    config.file.as_deref()
+}
+
+/// Loads another configuration, to compare it with this one. It gets the same workspace and the
+/// supplied values that are not secret. It may be untrusted, so it runs no variable's `command`.
+///
+/// # Errors
+/// [`ConfigError`] with the location of the problem.
+pub fn load_for_comparison(config: &Config, path: &Path) -> Result<Config, ConfigError> {
+    let values = config.scope.variable_names().filter_map(|name| {
+        let variable = config.scope.variable(name)?;
+        if variable.is_sensitive || variable.origin == Origin::Default {
+            return None;
+        }
+
+        let value = serde_json::to_value(variable.value.as_ref()?.plain_exact()).ok()?;
+        Some((name.to_owned(), value))
+    });
+    let inputs = Inputs {
+        read: Some(values.collect()),
+        ..Inputs::default()
+    };
+
+    let mut context = Context::default().beside(path);
+    context.workspace.clone_from(&config.context().workspace);
+    Config::read(&context, path, &inputs)
 }
 
 fn unknown_method(kind: &str) -> Message {

@@ -1,7 +1,6 @@
 //! Edits configuration files, and preserves the text around each change.
 
 pub(crate) mod component_editor;
-#[doc(hidden)]
 pub mod encryption_editor;
 pub mod pin;
 mod spans;

@@ -14,7 +14,6 @@ pub(crate) mod names;
 mod nfc;
 pub(crate) mod number;
 mod operators;
-#[doc(hidden)]
 pub mod origin;
 mod traversals;
 pub(crate) mod types;

@@ -5,7 +5,6 @@
 //! test a component, and `keyhost-guest` to write one. Its API changes freely.
 
 pub mod source;
-#[doc(hidden)]
 pub mod terragrunt;
 
 mod blocks;
@@ -16,29 +15,20 @@ mod load;
 mod parse;
 mod tofu_module;
 
-pub use blocks::{decode, method, recovery, storage, target};
+pub use blocks::{decode, method, recovery, states, storage, target};
 pub use config::Config;
-pub use edit::pin;
-pub use load::context::Context;
-pub use load::secret_source::KeySecret;
-pub use load::{inputs, module, program, workspace};
-pub use parse::{reference, syntax};
-pub use tofu_module::outline;
-#[doc(hidden)]
-pub use {
-    blocks::states,
-    edit::encryption_editor,
-    language::evaluate::OtherValue,
-    language::origin,
-    load::paths,
-    load::secret_source::run_secret_command,
-    parse::template,
-    tofu_module::{backend, module_values, requirements},
-};
+pub use edit::{encryption_editor, pin};
+pub use language::evaluate::OtherValue;
+pub use language::origin;
+pub use load::context::{self, Context};
+pub use load::secret_source::{KeySecret, run_secret_command};
+pub use load::{inputs, module, paths, program, workspace};
+pub use parse::{reference, syntax, template};
+pub use tofu_module::{backend, module_values, outline, requirements};
 
 /// Bundled components and `component` blocks: their files, pins, grants and limits.
 pub mod components {
-    #[doc(hidden)]
+    pub use crate::blocks::components::approval::require_approval;
     pub use crate::blocks::components::listing::Listing;
     pub use crate::blocks::components::{
         ComponentConfig, ComponentSource, Signer, run_token_command, store_directory, stored_path,
@@ -49,7 +39,21 @@ pub mod components {
 /// Finds the configuration for a directory: the nearest `keyhost.hcl` in that directory or a
 /// parent, up to the root of the Git repository.
 pub mod lookup {
-    #[doc(hidden)]
     pub use crate::blocks::assemble::encryption_blocks;
     pub use crate::load::lookup::*;
+}
+
+/// What keyhost's own crates ask about a [`Config`]. These are functions, because `keyhost` exports
+/// that type with all of its methods.
+pub mod query {
+    pub use crate::config::attributes::*;
+    pub use crate::config::dependencies::*;
+    pub use crate::config::review::*;
+    pub use crate::config::secrets::*;
+    pub use crate::config::tokens::*;
+    pub use crate::config::variables::*;
+    pub use crate::config::{
+        file_path, has_methods, is_module_config, load_for_comparison, overridden_key,
+        storage_error, without_override,
+    };
 }

@@ -1,6 +1,6 @@
 //! What a configuration is loaded from: files, the environment and the output of programs.
 
-pub(crate) mod context;
+pub mod context;
 pub mod inputs;
 pub(crate) mod lookup;
 pub mod module;

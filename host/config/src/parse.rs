@@ -9,7 +9,6 @@ pub(crate) mod native;
 pub mod reference;
 pub(crate) mod scanner;
 pub mod syntax;
-#[doc(hidden)]
 pub mod template;
 pub(crate) mod timeout;
 pub(crate) mod unreadable;

@@ -183,7 +183,6 @@ impl ConfigError {
     }
 
     /// Adds advice.
-    #[doc(hidden)]
     #[must_use]
     pub fn help(self, advice: impl Into<Advice>) -> Self {
         let message = self.message.help(advice);
@@ -241,7 +240,6 @@ impl Explain for ConfigError {
     }
 }
 
-#[doc(hidden)]
 impl From<Message> for ConfigError {
     fn from(message: Message) -> Self {
         Self {

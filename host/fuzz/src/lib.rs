@@ -3,30 +3,34 @@
 
 use std::sync::{Arc, LazyLock};
 
-use keyhost::credentials::object::CredentialsObject;
-use keyhost::envelope::{Contents, Envelope, Kind};
-use keyhost::external_key_provider::read_request;
-use keyhost::key_provider::kms::fuzzing as kms;
-use keyhost::key_provider::metadata::check;
-use keyhost::state::inspection::Inspection;
-use keyhost::tofu::fuzzing as tofu;
-use keyhost::{
-    Cache, Config, Inputs, KeyProviders, NoLog, Secret, StateEncryption, TargetName,
-    read_external_answer,
-};
-use keyhost_config::Context;
 use keyhost_config::backend::BackendBlock;
+use keyhost_config::inputs::Inputs;
 use keyhost_config::source::Source;
 use keyhost_config::syntax::Syntax;
+use keyhost_config::target::TargetName;
+use keyhost_config::{Config, Context};
+use keyhost_keys::credentials::object::CredentialsObject;
+use keyhost_keys::envelope::{Contents, Envelope, Kind, with_identity};
+use keyhost_keys::external_key_provider::read_request;
+use keyhost_keys::key_provider::KeyProviders;
+use keyhost_keys::key_provider::metadata::check;
+use keyhost_keys::kms::fuzzing as kms;
+use keyhost_keys::method::read_external_answer;
+use keyhost_keys::state::inspection::Inspection;
+use keyhost_keys::state::{StateEncryption, open_for_output};
 use keyhost_policy::descriptor::{self, Descriptor};
 use keyhost_policy::grants::Grants;
 use keyhost_policy::limits::Limits;
+use keyhost_policy::log::NoLog;
+use keyhost_sandbox::component::cache::Cache;
 use keyhost_sandbox::component::imports::Interface;
 use keyhost_sandbox::component::weigh;
 use keyhost_secrets::crypto::aead;
 use keyhost_secrets::process_table::procargs::ProcArgs;
+use keyhost_secrets::secret::Secret;
 use keyhost_storage::{KEY_LENGTH, MemoryStorage, SealedStorage, Storage};
 use keyhost_terraform_plugin as terraform;
+use keyhost_tofu::{fuzzing as tofu, parse_messages};
 
 /// Parses the input as a file of public or private keys, and as a data key wrapped with age.
 pub fn age_keys(data: &[u8]) {
@@ -40,14 +44,14 @@ pub fn age_keys(data: &[u8]) {
 
 /// Parses the input as a team key file, and as a state's team key metadata.
 pub fn team_file(data: &[u8]) {
-    let report = keyhost::team::describe_for_fuzzing(data);
+    let report = keyhost_tofu::team_commands::describe_for_fuzzing(data);
     assert!(!report.contains(['\u{1b}', '\u{202e}']));
 }
 
 /// A team key's list of states.
 pub fn state_list(data: &[u8]) {
     assert_ne!(
-        keyhost::tofu::fuzzing::state_list_survives(data),
+        keyhost_tofu::fuzzing::state_list_survives(data),
         Some(false)
     );
 }
@@ -55,7 +59,7 @@ pub fn state_list(data: &[u8]) {
 /// Checks that indenting a state changes only whitespace.
 fn indent(data: &[u8]) {
     let mut indented = Vec::new();
-    keyhost::state::indent::write_indented(data, &mut indented).expect("written");
+    keyhost_keys::state::indent::write_indented(data, &mut indented).expect("written");
 
     let is_visible = |byte: &&u8| !byte.is_ascii_whitespace();
     assert!(
@@ -407,7 +411,7 @@ pub fn envelope(data: &[u8]) {
 /// accept whatever the whole parse accepts.
 fn decrypted_state(data: &[u8]) {
     let key = Secret::new((0..16).collect());
-    let parsed = Contents::with_identity(data.to_vec().into());
+    let parsed = with_identity(data.to_vec().into());
     let envelope = Envelope {
         identity: parsed.ok().and_then(|(_, identity)| identity),
         metadata: [].into(),
@@ -419,19 +423,19 @@ fn decrypted_state(data: &[u8]) {
     let states = StateEncryption::new(target, &providers);
 
     let whole = states.open(Contents::Encrypted(envelope.clone()), Kind::State);
-    let leading = states.open_for_output(Contents::Encrypted(envelope), Kind::State);
+    let leading = open_for_output(&states, Contents::Encrypted(envelope), Kind::State);
     assert!(whole.is_err() || leading.is_ok());
 }
 
 /// Parses a response from an external method or key provider.
 pub fn external_answer(data: &[u8]) {
     read_external_answer(data);
-    keyhost::key_provider::is_external_response(data);
+    keyhost_keys::key_provider::is_external_response(data);
 }
 
 /// Parses the messages between OpenTofu, the keyhost process that it starts, and the agent.
 pub fn agent_message(data: &[u8]) {
-    keyhost::tofu::Callback::parse_messages(data);
+    parse_messages(data);
 }
 
 /// Parses a value of `TF_CLI_ARGS` and the arguments of `tofu`, which null bytes separate.

@@ -29,14 +29,12 @@ mod host;
 mod proxy;
 mod request;
 mod response;
-#[doc(hidden)]
 pub mod retry;
 mod tls;
 mod transport;
 
 pub use client::{Client, ClientBuilder};
 pub use error::{Error, ErrorKind, Result, without_userinfo};
-#[doc(hidden)]
 pub use host::{host_and_port, is_loopback};
 pub use http::{Method, StatusCode};
 pub use keyhost_secrets::shown_text::Redactions;

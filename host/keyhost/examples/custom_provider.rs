@@ -18,7 +18,8 @@ impl KeyProvider for EnvKey {
     }
 
     fn stored_key(&self, _metadata: &str) -> Result<Secret, ProviderError> {
-        let failed = |error: &dyn Error| ProviderError::Failed(format!("STATE_KEY: {error}"));
+        let failed =
+            |error: &dyn Error| ProviderError::Failed(format!("STATE_KEY: {error}").into());
         let key = env::var("STATE_KEY").map_err(|error| failed(&error))?;
         hex::decode(key)
             .map(Secret::new)

@@ -3,7 +3,10 @@
 //! [`KeyProviders`] evaluates a block and the blocks that it refers to. To add a type of provider,
 //! implement [`KeyProvider`] and add it to a [`Registry`].
 
-pub use crate::keys::key_provider::*;
+pub use keyhost_keys::key_provider::{
+    Attribute, AttributeType, KeyError, KeyProvider, KeyProviders, NewKey, ProviderError, Registry,
+    Settings, Weakness,
+};
 
 pub mod kms {
     //! Key providers for a key management service (KMS).
@@ -12,5 +15,21 @@ pub mod kms {
     //! description, generates the data key, authenticates and sends the requests, so the
     //! component sees neither the credentials nor the key.
 
-    pub use crate::kms::*;
+    pub use keyhost_keys::kms::{
+        Error, KmsComponent, Protocol, Response, Review, Rule, Service, Transport, WrappedKey,
+    };
+}
+
+pub mod metadata {
+    //! Validates the metadata that providers receive and return. It is untrusted until checked.
+
+    pub use keyhost_keys::key_provider::metadata::{
+        MAXIMUM_NATIVE_SIZE, MetadataError, Purpose, StoredMetadata, check,
+    };
+}
+
+pub mod output {
+    //! The results of evaluating a chain of key providers.
+
+    pub use keyhost_keys::key_provider::output::{DecryptionKey, Output};
 }

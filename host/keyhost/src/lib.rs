@@ -241,7 +241,7 @@
 //! # Compatibility
 //!
 //! A program that follows this documentation keeps working in later releases, unless the changelog
-//! gives an upgrade step. Items that it hides are for keyhost's own crates, and change freely.
+//! gives an upgrade step. The other `keyhost-*` crates that this one uses change freely.
 //! Every later release opens the data that this one stores.
 //!
 //! # Features
@@ -254,17 +254,28 @@
 //! | `azure`, `google` | Credentials for the bundled `azure_vault` and `gcp_kms` components |
 //! | `redis` | Storing tokens on a Redis server |
 
+pub mod agent;
+pub mod clock;
 pub mod component;
 pub mod config;
+pub mod credentials;
+pub mod defaults;
+pub mod envelope;
+pub mod ephemeral;
 pub mod error;
+pub mod external_key_provider;
+pub mod file;
+pub mod inventory;
 pub mod key_provider;
-
-mod built_in;
-mod git;
-mod keys;
-mod kms;
-mod opentofu;
-mod paths;
+pub mod log_file;
+pub mod lone_component;
+pub mod lookup;
+pub mod readers;
+pub mod recovery;
+pub mod state;
+pub mod storage;
+pub mod tofu;
+pub mod unit;
 
 pub use envelope::{Contents, Kind};
 pub use error::{Error, Result};
@@ -277,23 +288,13 @@ pub use keyhost_config::inputs::Inputs;
 pub use keyhost_config::reference::Address;
 pub use keyhost_config::source::ConfigError;
 pub use keyhost_config::target::{Target, TargetName};
-pub use keyhost_config::{Config, Context, lookup};
+pub use keyhost_config::{Config, Context};
+pub use keyhost_keys::callbacks::Callbacks;
+pub use keyhost_keys::loaded::request;
+pub use keyhost_keys::team::error::TeamError;
 pub use keyhost_native::Reply;
 pub use keyhost_policy::log::{Level, LogSink, NoLog};
 pub use keyhost_sandbox::component::cache::Cache;
 pub use keyhost_secrets::secret::{KeyPair, Secret};
-pub use keys::callbacks::Callbacks;
-pub use keys::loaded::request;
-#[doc(hidden)]
-pub use keys::method::read_external_answer;
-pub use keys::team::error::TeamError;
-pub use keys::{
-    clock, credentials, envelope, ephemeral, external_key_provider, file, log_file, lone_component,
-    readers, recovery, state, storage,
-};
-pub use opentofu::public::{agent, tofu, unit};
-#[doc(hidden)]
-pub use opentofu::team_commands as team;
-pub use opentofu::{defaults, inventory};
 pub use recovery::RecoveryIdentity;
 pub use state::StateEncryption;

@@ -4,7 +4,6 @@
 
 mod encryption;
 mod identities;
-#[doc(hidden)]
 pub mod members;
 mod plugin;
 mod public_key;
@@ -155,7 +154,6 @@ impl KeyProvider for Age {
 }
 
 /// Runs the key-file parsers without prompting, for fuzzing.
-#[doc(hidden)]
 pub fn parse_key_file(bytes: &[u8]) {
     let Ok(text) = text::decode(bytes) else {
         return;

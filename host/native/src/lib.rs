@@ -25,12 +25,10 @@ mod openbao;
 #[cfg(feature = "http")]
 mod remote;
 
-pub use prompter::Reply;
-#[doc(hidden)]
-pub use prompter::{Prompter, default_prompter};
-pub use provider::{Error, KeyProvider, Native, NewKey, Result, Settings};
-#[doc(hidden)]
-pub use provider::{TRY_LATER, needing_login};
+pub use prompter::{Prompter, Reply, default_prompter};
+pub use provider::{
+    Error, KeyProvider, Native, NewKey, Result, Settings, TRY_LATER, needing_login, read_credential,
+};
 pub use recipient::Recipient;
 
 /// The native key providers in this build, sorted by name.

@@ -17,20 +17,22 @@ pub enum Reply<T> {
 }
 
 /// The prompts of `keyhost::Callbacks`, which documents them.
-#[doc(hidden)]
 pub trait Prompter: Send + Sync {
+    /// Asks for text that must not be echoed.
     fn request_passphrase(&self, description: &str) -> Reply<Secret>;
 
+    /// Asks for text that may be echoed.
     fn request_public_string(&self, description: &str) -> Reply<String>;
 
+    /// Asks a question, with the labels of its answers.
     fn confirm(&self, message: &str, yes: &str, no: Option<&str>) -> Reply<bool>;
 
+    /// Shows a message that needs no answer.
     fn display_message(&self, message: &str) -> Reply<()>;
 }
 
 /// A prompter that always returns `Reply::Default`, so that keyhost prompts through pinentry or on
 /// the terminal.
-#[doc(hidden)]
 pub fn default_prompter() -> Arc<dyn Prompter> {
     Arc::new(DefaultPrompter)
 }

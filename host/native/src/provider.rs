@@ -222,10 +222,9 @@ impl Settings {
             _ => self.directory.join(path),
         }
     }
+}
 
-    /// Reads the credential file at a path from the configuration.
-    #[doc(hidden)]
-    pub fn read_credential(&self, path: &str) -> Result<Secret> {
-        crate::files::read_credential(&self.path(path))
-    }
+/// Reads the credential file at a path from the configuration.
+pub fn read_credential(settings: &Settings, path: &str) -> Result<Secret> {
+    crate::files::read_credential(&settings.path(path))
 }

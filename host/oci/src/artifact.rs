@@ -56,7 +56,6 @@ impl Artifact {
     }
 
     /// Checks that the manifest's component layer has the digest that the configuration pins.
-    #[doc(hidden)]
     pub fn check_pin(&self, sha256: Digest) -> Result<()> {
         let published = parse_digest(&self.layout.component.digest)?;
         check_digest("the component", sha256, published).map_err(|error| {

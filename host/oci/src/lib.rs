@@ -19,7 +19,6 @@
 //! # }
 //! ```
 
-#[doc(hidden)]
 pub mod fuzzing;
 mod text_file;
 

@@ -162,7 +162,6 @@ const PUBLIC_SUFFIXES: [&str; 4] = ["kms_encryption_key", "kms_key", "public_key
 
 impl Attribute {
     /// An optional attribute without a default.
-    #[doc(hidden)]
     pub fn optional(name: &str, kind: AttributeType, description: &str) -> Self {
         Self {
             name: name.to_owned(),

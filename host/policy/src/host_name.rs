@@ -5,12 +5,13 @@ use std::fmt;
 use idna::AsciiDenyList;
 use idna::uts46::{DnsLength, Hyphens, Uts46};
 use keyhost_secrets::message::{Explain, Message, message};
+use serde::{Deserialize, Deserializer, Serialize, de};
 
 /// The normalized form omits this port.
 const DEFAULT_PORT: u16 = 443;
 
 /// A normalized host name: lower case, in punycode, and with its port unless that is 443.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct HostName(String);
 
 /// The string is not a valid host name with an optional port.
@@ -36,6 +37,13 @@ impl HostName {
     /// The normalized name, which is passed to guests.
     pub fn as_str(&self) -> &str {
         &self.0
+    }
+}
+
+impl<'de> Deserialize<'de> for HostName {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let text = String::deserialize(deserializer)?;
+        text.parse().map_err(de::Error::custom)
     }
 }
 

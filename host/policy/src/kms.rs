@@ -155,46 +155,44 @@ impl Service {
             ("symmetric", self.symmetric.into()),
         ]
     }
+}
 
-    /// Parses the result of `describe-service`. The caller validates the requests.
-    #[doc(hidden)]
-    pub fn from_description(json: &str) -> Result<Self, String> {
-        if json.len() > MAX_DESCRIPTION {
-            return Err(format!("it is larger than {} KiB", MAX_DESCRIPTION >> 10));
-        }
-        // Require an object, because Serde would also read the properties from an array, by
-        // position.
-        if !json.trim_start().starts_with('{') {
-            return Err("expected a JSON object".to_owned());
-        }
-
-        let document: Document = serde_json::from_str(json).map_err(|error| error.to_string())?;
-        document.into_service()
+/// Reads an object with the attributes of [`Service::attributes`].
+pub fn granted_service(mut grant: Map<String, Value>) -> Result<Service, String> {
+    let is_missing = |name: &&str| grant.get(*name).is_none_or(Value::is_null);
+    if let Some(name) = REQUIRED_IN_GRANTS.into_iter().find(is_missing) {
+        return Err(format!("missing field `{name}`"));
     }
 
-    /// Reads an object with the attributes of [`Service::attributes`].
-    #[doc(hidden)]
-    pub fn from_grant(mut grant: Map<String, Value>) -> Result<Self, String> {
-        let is_missing = |name: &&str| grant.get(*name).is_none_or(Value::is_null);
-        if let Some(name) = REQUIRED_IN_GRANTS.into_iter().find(is_missing) {
-            return Err(format!("missing field `{name}`"));
-        }
+    let mut take = |name| grant.shift_remove(name).unwrap_or_default();
+    let block = read(take("block"))?;
+    let block_attributes = read(take("attributes"))?;
+    let unwrap_only: Option<bool> = read(take("unwrap_only"))?;
+    let nested: bool = read(take("nested"))?;
 
-        let mut take = |name| grant.shift_remove(name).unwrap_or_default();
-        let block = read(take("block"))?;
-        let block_attributes = read(take("attributes"))?;
-        let unwrap_only: Option<bool> = read(take("unwrap_only"))?;
-        let nested: bool = read(take("nested"))?;
+    let service = read::<Document>(grant.into())?.into_service()?;
+    Ok(Service {
+        block,
+        block_attributes,
+        unwrap_only: unwrap_only.unwrap_or_default(),
+        nested: nested || service.nested,
+        ..service
+    })
+}
 
-        let service = read::<Document>(grant.into())?.into_service()?;
-        Ok(Self {
-            block,
-            block_attributes,
-            unwrap_only: unwrap_only.unwrap_or_default(),
-            nested: nested || service.nested,
-            ..service
-        })
+/// Parses the result of `describe-service`. The caller validates the requests.
+pub fn described_service(json: &str) -> Result<Service, String> {
+    if json.len() > MAX_DESCRIPTION {
+        return Err(format!("it is larger than {} KiB", MAX_DESCRIPTION >> 10));
     }
+    // Require an object, because Serde would also read the properties from an array, by
+    // position.
+    if !json.trim_start().starts_with('{') {
+        return Err("expected a JSON object".to_owned());
+    }
+
+    let document: Document = serde_json::from_str(json).map_err(|error| error.to_string())?;
+    document.into_service()
 }
 
 fn sorted<T: Clone + Into<Value>>(fields: &[(String, T)]) -> Value {

@@ -4,7 +4,6 @@
 //! test a component, and `keyhost-guest` to write one. Its API changes freely.
 
 pub mod descriptor;
-#[doc(hidden)]
 pub mod duration;
 pub mod grants;
 pub mod host_name;

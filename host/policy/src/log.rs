@@ -29,7 +29,6 @@ impl fmt::Display for Level {
 }
 
 /// A call that trapped or exceeded a limit. Each string is length-limited, redacted and on one line.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Crash {
     /// The cause of the trap.

@@ -30,10 +30,12 @@ use crate::bindings::key_provider::KeyProviderPre;
 use crate::bindings::kms_provider::KmsProviderPre;
 use crate::bindings::kms_provider_v2::KmsProviderV2Pre;
 use crate::call_state::State;
+use crate::component::imports::is_kms_v2;
 use crate::engine::Engine;
 use crate::{host_api, wasi};
 use cache::Cache;
 use imports::{Interface, InterfaceError};
+use serde::{Deserialize, Serialize};
 
 #[cfg(feature = "compiler")]
 pub use ahead::{ensure_cached, precompile};
@@ -124,7 +126,7 @@ fn check_exports(pre: &InstancePre<State>, contents: &Contents) -> wasmtime::Res
     AnyPluginPre::new(pre.clone())?;
 
     match contents.kind {
-        PluginKind::KeyProvider if contents.interface.is_kms_v2() => {
+        PluginKind::KeyProvider if is_kms_v2(&contents.interface) => {
             KmsProviderV2Pre::new(pre.clone()).map(drop)
         }
         PluginKind::KeyProvider if contents.interface.is_kms() => {
@@ -138,7 +140,6 @@ fn check_exports(pre: &InstancePre<State>, contents: &Contents) -> wasmtime::Res
 
 /// Whether a component's estimated compile cost is within the budget.
 #[cfg(any(feature = "compiler", fuzzing))]
-#[doc(hidden)]
 pub fn weigh(bytes: &[u8]) -> bool {
     cost::check(bytes).is_ok()
 }
@@ -306,7 +307,7 @@ pub struct Contents {
 }
 
 /// Why a component was refused before it ran. Most messages include the file's path.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Serialize, Deserialize)]
 #[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum Refused {

@@ -12,6 +12,7 @@ use wasmtime::{Config, Enabled, PoolingAllocationConfig, WasmBacktraceDetails, W
 
 use clock::Clock;
 pub(crate) use clock::{RunningClock, TICK};
+use serde::{Deserialize, Serialize};
 
 /// The WebAssembly features that a component may use. Wasmtime's defaults depend on its Cargo
 /// features, which an embedder can add to.
@@ -40,7 +41,7 @@ pub(crate) fn maximum_sparse_image(file_size: usize) -> u64 {
 }
 
 /// The engine could not be set up.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Serialize, Deserialize)]
 #[error("{}", message!("failed to start the WebAssembly engine", cause = self.0))]
 pub struct EngineError(String);
 
@@ -141,7 +142,6 @@ impl Engine {
 
 /// Runs `work` outside the caller's Tokio runtime, if there is one. WASI blocks on the current
 /// runtime, which panics inside a task.
-#[doc(hidden)]
 pub fn outside_tokio<T: Send>(work: impl FnOnce() -> T + Send) -> io::Result<T> {
     match tokio::runtime::Handle::try_current() {
         Ok(_) => keyhost_secrets::threads::apart(work),

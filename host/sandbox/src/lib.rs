@@ -19,5 +19,4 @@ mod sandbox;
 mod transfer;
 mod wasi;
 
-#[doc(hidden)]
 pub use network::proxy::check_proxy_settings;

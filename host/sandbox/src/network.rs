@@ -27,7 +27,7 @@ use wasmtime_wasi_http::{
     WasiHttpHooks,
 };
 
-use crate::observer::Observer;
+use crate::observer::Instrument;
 use crate::sandbox::{Connectivity, Sandbox};
 use error::RequestError;
 use request_log::LoggedRequest;
@@ -176,7 +176,7 @@ impl Hooks {
                 url: request.uri().clone(),
                 status: Arc::clone(&status),
                 is_simulated: matches!(transport, Transport::Simulated(_))
-                    || observer.as_deref().is_some_and(Observer::is_down),
+                    || observer.as_deref().is_some_and(Instrument::is_down),
             });
         }
         status
@@ -187,7 +187,7 @@ impl Hooks {
         let remembered = self.remember_credentials(request.headers());
         let client = Arc::clone(&self.client);
 
-        if let Some(outage) = client.observer.as_deref().and_then(Observer::outage) {
+        if let Some(outage) = client.observer.as_deref().and_then(Instrument::outage) {
             return Box::pin(ready(outage::response(outage)));
         }
         if self.sent > MAXIMUM_REQUESTS {
@@ -248,7 +248,7 @@ struct Client {
     transport: Transport,
     component: String,
     log: Arc<dyn LogSink>,
-    observer: Option<Arc<dyn Observer>>,
+    observer: Option<Arc<dyn Instrument>>,
 }
 
 impl Client {
@@ -261,7 +261,7 @@ impl Client {
         let response = self.exchange(request, deadline).await;
         let response = response.inspect_err(|error| self.warn(error))?;
 
-        match self.observer.as_deref().and_then(Observer::lost_response) {
+        match self.observer.as_deref().and_then(Instrument::lost_response) {
             Some(outage) => outage::response(outage),
             None => Ok(response),
         }

@@ -1,10 +1,8 @@
-//! A hook for test harnesses, which run components with made-up secrets.
+//! Hooks for test harnesses, which run components with made-up secrets.
+
+use std::sync::Arc;
 
 /// Watches how a component uses its grants.
-///
-/// The hidden methods, which the compliance suite uses, can also change random bytes and responses,
-/// or respond in place of a server. No observer can make the host contact a server that is not
-/// granted.
 pub trait Observer: Send + Sync {
     /// Called with the plaintext of each secret that the component gets from `reveal` or passes to
     /// `conceal-key` or `conceal-text`. Runs on the thread that called the component.
@@ -12,72 +10,70 @@ pub trait Observer: Send + Sync {
 
     /// An HTTP request of the component got a response. May run on any thread.
     fn response(&self, status: u16);
+}
+
+/// Watches like an [`Observer`], and can also change random bytes and responses, or respond in place
+/// of a server. No instrument can make the host contact a server that is not granted.
+pub trait Instrument: Send + Sync {
+    /// As [`Observer::secret`].
+    fn secret(&self, secret: &[u8]);
+
+    /// As [`Observer::response`].
+    fn response(&self, _status: u16) {}
 
     /// Called with the bytes that `random-bytes` or `wasi:random/random` is about to return, which
     /// it may change.
-    #[doc(hidden)]
     fn random_bytes(&self, _bytes: &mut [u8]) {}
 
     /// Called with the bytes that the component passes to `conceal-key`.
-    #[doc(hidden)]
     fn chosen_key(&self, _key: &[u8]) {}
 
     /// May replace a key of this length that the component is about to get from `reveal`, if that
     /// key has gone through PBKDF2 or Argon2id at a sufficient cost.
-    #[doc(hidden)]
     fn stretched_key(&self, _length: usize) -> Option<Vec<u8>> {
         None
     }
 
     /// Called with the credential of a request's `Authorization` header, which is redacted from
     /// then on. Runs on the thread that called the component, even if the request is never sent.
-    #[doc(hidden)]
     fn credential(&self, _credential: &[u8]) {}
 
     /// The host ends the call, because an argument of a host function is out of range.
-    #[doc(hidden)]
     fn invalid_argument(&self) {}
 
     /// The Unix time of a simulated service. While there is one, the component's clock starts at
-    /// that time, its waits take no real time, and its requests go only to [`Observer::simulate`].
+    /// that time, its waits take no real time, and its requests go only to [`Instrument::simulate`].
     /// The answer at the start of a call decides where all of that call's requests go.
-    #[doc(hidden)]
     fn simulated_time(&self) -> Option<u64> {
         None
     }
 
     /// Responds in place of a server. May run on any thread.
-    #[doc(hidden)]
     fn simulate(&self, _request: &http::Request<Vec<u8>>) -> http::Response<Vec<u8>> {
         http::Response::default()
     }
 
     /// Called before each HTTP request, which an outage replaces.
-    #[doc(hidden)]
     fn outage(&self) -> Option<Outage> {
         None
     }
 
     /// Called after each HTTP request that was sent. An outage replaces its response.
-    #[doc(hidden)]
     fn lost_response(&self) -> Option<Outage> {
         None
     }
 
     /// Whether an outage is simulated. The call's waits then take no real time.
-    #[doc(hidden)]
     fn is_down(&self) -> bool {
         false
     }
 
     /// Called with the text of a request and its response. May return another body.
-    #[doc(hidden)]
     fn exchange(&self, _request: &str, _response: &http::Response<Vec<u8>>) -> Option<Vec<u8>> {
         None
     }
 
     /// An offline component tried to send this request. May run on any thread.
-    #[doc(hidden)]
     fn unsent_request(
         &self,
         _method: &str,
@@ -88,8 +84,18 @@ pub trait Observer: Send + Sync {
     }
 }
 
+/// An observer as an instrument that changes nothing.
+impl Instrument for Arc<dyn Observer> {
+    fn secret(&self, secret: &[u8]) {
+        Observer::secret(&**self, secret);
+    }
+
+    fn response(&self, status: u16) {
+        Observer::response(&**self, status);
+    }
+}
+
 /// A simulated failure of a component's service.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Outage {

@@ -7,4 +7,4 @@ pub mod ephemeral_resource;
 pub mod error;
 pub mod key_provider;
 pub mod kms_provider;
-mod kms_provider_v2;
+pub mod kms_provider_v2;

@@ -11,7 +11,7 @@ use wasmtime::{Store, UpdateDeadline};
 use crate::call_state::State;
 use crate::engine::{Engine, TICK};
 use crate::fault::Fault;
-use crate::observer::Observer;
+use crate::observer::Instrument;
 use crate::transfer;
 
 /// How many resources, such as requests, responses and their parts, a component with the `network`
@@ -34,7 +34,7 @@ pub(crate) struct Sandbox {
     /// If set, makes the guest's random bytes deterministic.
     pub(crate) seed: Option<u64>,
     pub(crate) connectivity: Connectivity,
-    pub(crate) observer: Option<Arc<dyn Observer>>,
+    pub(crate) observer: Option<Arc<dyn Instrument>>,
 }
 
 /// How much of the outside world a call can see.

@@ -1,6 +1,6 @@
 //! Errors and warnings as data: a summary, causes and advice. Only this module knows their layout.
 //!
-//! Untrusted text must go through [`shown_text::sanitize`](crate::shown_text::sanitize) before it
+//! Untrusted text must go through [`shown_text::sanitize`] before it
 //! becomes part of a message, so that it cannot add lines.
 
 mod suggestion;
@@ -100,7 +100,6 @@ impl Message {
     #[must_use]
     pub fn help(mut self, advice: impl Into<Advice>) -> Self {
         let advice = advice.into();
-        trace_command(&advice); //TRACE
         if !self.advice.contains(&advice) {
             self.advice.push(advice);
         }
@@ -141,7 +140,6 @@ impl Message {
     }
 
     /// Ends the summary with words that only say where the failure happened, such as ` in app`.
-    #[doc(hidden)]
     #[must_use]
     pub fn at(mut self, place: &str) -> Self {
         self.summary += place;
@@ -150,7 +148,6 @@ impl Message {
     }
 
     /// Drops what [`Message::at`] added, so that one failure compares equal in several places.
-    #[doc(hidden)]
     #[must_use]
     pub fn without_place(mut self) -> Self {
         let length = mem::take(&mut self.place_length);
@@ -289,12 +286,6 @@ fn trace_flat(text: &str) {
                     .collect::<String>()
             ),
         );
-    }
-}
-pub fn trace_command(advice: &Advice) {
-    let text = advice.render(|_| String::new());
-    if text.contains("`keyhost ") || text.contains("  keyhost ") {
-        let _ = text;
     }
 }
 //ENDTRACE

@@ -77,7 +77,7 @@ macro_rules! detect_closed_output {
     };
 }
 
-#[doc(hidden)]
+/// Runs before `main`, because Rust's runtime then opens `/dev/null` in place of a closed stream.
 #[allow(unsafe_code)]
 pub extern "C" fn record_closed_output() {
     // SAFETY: the descriptor is used only for one `fcntl` call, which fails if it is closed.

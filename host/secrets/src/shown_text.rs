@@ -65,7 +65,6 @@ pub fn is_key_material(text: impl AsRef<Path>) -> bool {
 }
 
 /// Whether `text` has all of `secret`, in a form that [`Redactions::occur_in`] recognizes.
-#[doc(hidden)]
 pub fn contains_whole(text: &str, secret: &Secret) -> bool {
     // No encoding is shorter than its input.
     secret.len() <= text.len()
@@ -95,7 +94,6 @@ impl Redactions {
 
     /// The first 8 KiB of each secret that is long enough to mask. [`Self::sanitize`] uses no more,
     /// so a `Redactions` that remembers these masks the same text.
-    #[doc(hidden)]
     pub fn masked(&self) -> impl Iterator<Item = &[u8]> {
         self.secrets
             .iter()
@@ -342,7 +340,6 @@ fn push(text: &mut String, character: char) {
 
 /// Whether a character is invisible: a control character, a space other than U+0020, or one of
 /// Unicode's default ignorable code points, which include the bidirectional controls.
-#[doc(hidden)]
 pub fn is_invisible(character: char) -> bool {
     !is_harmless(character)
         || character.is_whitespace() && character != ' '

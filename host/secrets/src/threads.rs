@@ -35,7 +35,6 @@ pub fn begin<'scope, T: Send + 'scope>(
 
 /// Runs `work` on a new thread and waits for it, so that it may block even if the caller is an
 /// async task. Fails if no thread can be started.
-#[doc(hidden)]
 pub fn apart<T: Send>(work: impl FnOnce() -> T + Send) -> std::io::Result<T> {
     scope(|scope| {
         let thread = Builder::new().spawn_scoped(scope, work)?;
@@ -90,7 +89,6 @@ pub fn map_on_cores<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync
 }
 
 /// The number of cores that this process may use, or 1 if that is unknown.
-#[doc(hidden)]
 pub fn cores() -> usize {
     available_parallelism().map_or(1, usize::from)
 }

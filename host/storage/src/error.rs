@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use keyhost_secrets::message::{Explain, Message, message};
+use serde::{Deserialize, Serialize};
 
 /// The maximum length of a value, in bytes. It also applies to reads, because another program may
 /// have stored a longer value.
@@ -10,7 +11,7 @@ pub(crate) const MAXIMUM_VALUE_LENGTH: usize = 8 << 20;
 
 /// A storage operation failed. Messages never contain stored values or passwords. If
 /// they name the store's location, it is a file path or `HOST:PORT`.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Serialize, Deserialize)]
 #[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum StorageError {

@@ -105,9 +105,10 @@ impl Bucket {
 mod tests {
     use std::sync::Arc;
 
+    use keyhost_secrets::secret::Secret;
+
     use super::{KEY_LENGTH, SealedStorage};
     use crate::{MemoryStorage, Storage};
-    use keyhost_secrets::secret::Secret;
 
     fn sealed(storage: &Arc<MemoryStorage>, key: u8) -> SealedStorage {
         let key = Secret::new(vec![key; KEY_LENGTH]);

@@ -1,8 +1,8 @@
 //! The `keyhost_key` resource, which returns a key provider's key. The key is the same in every
 //! run that uses the same store.
 
-use keyhost::ephemeral::EphemeralResources;
 use keyhost_config::reference::Address;
+use keyhost_keys::ephemeral::EphemeralResources;
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::crypto::encoding::{Encoding, encode};
 use keyhost_secrets::secret::Secret;

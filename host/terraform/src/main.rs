@@ -12,14 +12,15 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use keyhost::ephemeral::lease::close_timeout;
-use keyhost::{defaults, log_file, unit};
 use keyhost_config::inputs::Inputs;
 use keyhost_config::template::quote_literal;
 use keyhost_config::{Config, workspace};
+use keyhost_keys::ephemeral::lease::close_timeout;
+use keyhost_keys::log_file;
 use keyhost_secrets::message::message;
 use keyhost_secrets::process::is_output_closed;
 use keyhost_terraform_plugin::{Options, is_plugin_start, serve};
+use keyhost_tofu::{defaults, unit};
 
 use resources::Provider;
 use schema::PROVIDER;
@@ -89,7 +90,7 @@ fn print(text: &str) -> io::Result<()> {
     stdout.flush()
 }
 
-fn config() -> keyhost::Result<Config> {
+fn config() -> keyhost_keys::error::Result<Config> {
     let inputs = Inputs::from_environment(env::vars_os())?;
     let path = config_path()?;
     let is_discovered = defaults::named_config().is_none();
@@ -105,7 +106,7 @@ fn config() -> keyhost::Result<Config> {
 }
 
 /// The path of the configuration that `keyhost exec` would use for this module.
-fn config_path() -> keyhost::Result<PathBuf> {
+fn config_path() -> keyhost_keys::error::Result<PathBuf> {
     if let Some(path) = defaults::named_config() {
         return Ok(path);
     }

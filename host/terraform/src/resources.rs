@@ -5,23 +5,23 @@ use std::io::Write;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-use keyhost::Error;
-use keyhost::agent::Client;
-use keyhost::clock::WallClock;
-use keyhost::defaults;
-use keyhost::ephemeral::EphemeralResources as Components;
-use keyhost::ephemeral::renewal::with_margin;
-use keyhost::key_provider::KeyProviders;
-use keyhost::storage;
 use keyhost_config::Config;
 use keyhost_config::program::show_on_terminal;
 use keyhost_config::reference::Address;
+use keyhost_keys::agent::{Client, forward_warning};
+use keyhost_keys::clock::WallClock;
+use keyhost_keys::ephemeral::EphemeralResources as Components;
+use keyhost_keys::ephemeral::renewal::with_margin;
+use keyhost_keys::error::Error;
+use keyhost_keys::key_provider::KeyProviders;
+use keyhost_keys::storage;
 use keyhost_policy::kind::PluginKind;
 use keyhost_policy::log::{Level, LogSink};
-use keyhost_sandbox::component::cache::Cache;
+use keyhost_sandbox::component::cache::{Cache, announcing};
 use keyhost_sandbox::plugins::ephemeral_resource::Lease as HostLease;
 use keyhost_secrets::message::{Explain, Message};
 use keyhost_terraform_plugin::{Diagnostic, EphemeralResources, Lease, Opened, ResourceType};
+use keyhost_tofu::defaults;
 use parking_lot::Mutex;
 use serde_json::{Map, Value};
 
@@ -88,7 +88,7 @@ type ProviderResult<T> = Result<T, Vec<Diagnostic>>;
 impl Provider {
     /// Creates a provider. A configuration error is reported later, as a diagnostic in response to
     /// a request.
-    pub(crate) fn new(config: keyhost::Result<Config>) -> Self {
+    pub(crate) fn new(config: keyhost_keys::error::Result<Config>) -> Self {
         let log = Arc::new(PluginLog::default());
         let components = config
             .map_err(config_error)
@@ -125,7 +125,7 @@ fn components(config: Config, log: Arc<PluginLog>) -> Result<Components<'static>
     let cache = defaults::cache().map_or_else(Cache::none, |directory| {
         Cache::new(directory, Box::new(warn))
     });
-    let cache = cache.announcing(|name| {
+    let cache = announcing(cache, |name| {
         let line = format!("keyhost: compiling the component \"{name}\" for its first use\n");
         show_on_terminal(line.as_bytes());
     });
@@ -242,7 +242,7 @@ impl EphemeralResources for Provider {
 
     fn report_unclosed(&self, error: &Diagnostic) {
         if let Some(agent) = Client::from_environment("".as_ref())
-            && agent.warn(&Message::new(&error.detail))
+            && forward_warning(&agent, &error.detail)
         {
             return;
         }

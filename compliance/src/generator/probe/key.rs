@@ -9,9 +9,10 @@
 
 use std::sync::Arc;
 
-use keyhost::key_provider::KeyError;
-use keyhost::key_provider::metadata::{self, MetadataError};
-use keyhost::lone_component::{DerivedKeys, Outline, Provided};
+use keyhost_keys::key_provider::metadata::MetadataError;
+use keyhost_keys::key_provider::{KeyError, metadata};
+use keyhost_keys::lone_component::{DerivedKeys, Outline, Provided, key_outline};
+use keyhost_secrets::crypto::kdf::info_of;
 use keyhost_secrets::message::Explain;
 use keyhost_secrets::sha256::Digest;
 
@@ -124,7 +125,7 @@ impl Recipe {
             outline
                 .derivations
                 .iter()
-                .filter_map(|kdf| kdf.algorithm.info().map(<[u8]>::to_vec))
+                .filter_map(|kdf| info_of(&kdf.algorithm).map(<[u8]>::to_vec))
                 .collect()
         };
         let parameters = |outline: &Outline| -> Vec<_> {
@@ -196,7 +197,7 @@ fn provide(call: &Call<'_>, stored: Option<&str>) -> Result<Option<Recipe>, Refu
         Err(refusal) => return Err(refusal),
     };
 
-    let outline = provided.outline();
+    let outline = key_outline(&provided);
     call.probe.spend(extra_cost(call, &provided, &outline));
 
     Ok(Some(Recipe {

@@ -1,6 +1,6 @@
 //! Records what a component does through host functions, and chooses its random bytes.
 
-use keyhost_sandbox::observer::Observer;
+use keyhost_sandbox::observer::Instrument;
 use keyhost_secrets::sha256::Digest;
 use parking_lot::{Mutex, MutexGuard};
 
@@ -125,13 +125,11 @@ impl Recorder {
     }
 }
 
-impl Observer for Recorder {
+impl Instrument for Recorder {
     fn secret(&self, bytes: &[u8]) {
         let mut record = self.record();
         record.secrets = Some(super::digest(&(record.secrets, Digest::of(bytes))));
     }
-
-    fn response(&self, _: u16) {}
 
     fn random_bytes(&self, bytes: &mut [u8]) {
         if let Some(salt) = self.salt {

@@ -18,7 +18,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use keyhost::lone_component::DerivedKeys;
+use keyhost_keys::lone_component::DerivedKeys;
 use keyhost_secrets::crypto::random;
 use rayon::prelude::*;
 

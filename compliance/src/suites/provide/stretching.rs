@@ -11,7 +11,9 @@
 //! The suite cannot see a KDF inside the component, or know that a passphrase is random. The author
 //! declares both in `no_host_kdf`.
 
+use keyhost_keys::lone_component::key_outline;
 use keyhost_policy::descriptor::AttributeType;
+use keyhost_secrets::crypto::kdf::{shortfall, stretches};
 
 use crate::alter::with_altered_secrets;
 use crate::case::Declaration;
@@ -118,10 +120,10 @@ fn problem(
 
 /// What follows the passphrase without a strong KDF.
 fn difference(usual: &Observed, changed: &Observed) -> Option<&'static str> {
-    let derivations = changed.key.as_ref().ok()?.outline().derivations;
+    let derivations = key_outline(changed.key.as_ref().ok()?).derivations;
     let is_stretched = derivations
         .iter()
-        .any(|kdf| kdf.algorithm.stretches() && kdf.algorithm.shortfall().is_none());
+        .any(|kdf| stretches(&kdf.algorithm) && shortfall(&kdf.algorithm).is_none());
 
     if changed.has_other_key(usual) && !is_stretched {
         return Some("a key that depends on the passphrase without a strong KDF of the host");

@@ -4,7 +4,7 @@
 //! So each [`Salt`] gets a round trip with the service. `generated/round-trip` does the same for a
 //! provider that needs none.
 
-use keyhost::lone_component::DerivedKeys;
+use keyhost_keys::lone_component::DerivedKeys;
 
 use crate::check::Finding;
 use crate::context::{Context, with_decryption_keys};

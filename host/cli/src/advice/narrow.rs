@@ -1,4 +1,4 @@
-//! Builders that aim an [`CommandContext`] at the module, workspace or team key file of one message.
+//! Builders that aim a [`CommandContext`] at the module, workspace or team key file of one message.
 //!
 //! For example, `keyhost status` covers many modules. For a message about the workspace `live` of
 //! `app`, [`CommandContext::about`] gives `TF_WORKSPACE=live keyhost exec -- tofu -chdir=app …`.
@@ -12,12 +12,11 @@
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-use keyhost::team::{Selector, TeamKey};
-use keyhost::tofu::Module;
-use keyhost::unit;
 use keyhost_config::lookup::relative_to;
 use keyhost_config::paths::canonical;
 use keyhost_config::workspace;
+use keyhost_tofu::team_commands::{Selector, TeamKey, key_selector};
+use keyhost_tofu::{Module, unit};
 
 use super::CommandContext;
 use super::options::WORKSPACE;
@@ -33,7 +32,7 @@ static TEAM_CONFIG_HERE: LazyLock<Option<PathBuf>> = LazyLock::new(|| {
 impl CommandContext {
     /// Like [`Self::for_key_file`], for the key file of a state, if one is configured.
     pub(crate) fn for_state(self, module: &Module<'_>, workspace: &str) -> Self {
-        match module.key_selector(workspace) {
+        match key_selector(module, workspace) {
             Some(key) => self.for_key_file(&key),
             None => self,
         }

@@ -15,10 +15,9 @@
 
 use std::path::{Path, PathBuf};
 
-use keyhost::tofu::program;
-use keyhost::unit;
 use keyhost_config::lookup::relative_to;
 use keyhost_config::paths::identity;
+use keyhost_tofu::{program, unit};
 
 use super::options::WORKSPACE;
 use super::running::is_pipe;

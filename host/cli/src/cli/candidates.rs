@@ -7,11 +7,11 @@ use std::sync::atomic::Ordering;
 
 use clap::{ArgMatches, CommandFactory, FromArgMatches};
 use clap_complete::engine::{CompletionCandidate, PathCompleter, ValueCompleter};
-use keyhost::team;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
 use keyhost_config::reference::Address;
 use keyhost_secrets::{env_path, terminal};
+use keyhost_tofu::team_commands as team;
 
 use super::team::search_for;
 use super::{Cli, Global};

@@ -4,8 +4,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use keyhost::tofu::OtherMethod;
 use keyhost_config::paths::canonical;
+use keyhost_keys::migration::OtherMethod;
 use keyhost_policy::descriptor::is_name;
 use keyhost_policy::duration;
 use keyhost_policy::limits::Unit;

@@ -3,9 +3,9 @@
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
-use keyhost::key_provider::Registry;
 use keyhost_config::components::Listing;
 use keyhost_config::source::ConfigError;
+use keyhost_keys::key_provider::Registry;
 use keyhost_secrets::message::message;
 
 use super::inspect::Inspection;

@@ -5,12 +5,12 @@ mod install;
 use std::io::{self, IsTerminal, Read};
 
 use anyhow::Context;
-use keyhost::credentials::action::CredentialsAction;
-use keyhost::credentials::object::{CredentialsObject, MAXIMUM_SIZE};
-use keyhost::credentials::{Credentials, helper_address};
-use keyhost::key_provider::KeyProviders;
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
+use keyhost_keys::credentials::action::CredentialsAction;
+use keyhost_keys::credentials::object::{CredentialsObject, MAXIMUM_SIZE};
+use keyhost_keys::credentials::{Credentials, helper_address};
+use keyhost_keys::key_provider::KeyProviders;
 use keyhost_policy::host_name::{HostName, InvalidHost};
 use keyhost_secrets::file;
 use keyhost_secrets::message::message;

@@ -17,30 +17,32 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use keyhost::KeyProviders;
-use keyhost::agent::Agent;
-use keyhost::credentials::Credentials;
-use keyhost::envelope::{Contents, Kind};
-use keyhost::ephemeral::EphemeralResources;
-use keyhost::key_provider::kms::visible_descriptor;
-use keyhost::key_provider::metadata::Purpose;
-use keyhost::readers::Readers;
-use keyhost::state::{Sealed, StateEncryption};
-use keyhost::team::{self, Selector, TeamKey};
-use keyhost::tofu::diagnosis::{self, Finding};
-use keyhost::tofu::guard::Coverage;
-use keyhost::tofu::leftovers;
-use keyhost::unit::is_git_unavailable;
-use keyhost_config::components::ComponentConfig;
+use keyhost_config::components::{ComponentConfig, require_approval};
 use keyhost_config::method::Method;
+use keyhost_config::query::{depends_on_location, providers_behind, token_caveat};
 use keyhost_config::reference::Address;
 use keyhost_config::target::{Target, TargetName};
 use keyhost_config::{Config, program};
+use keyhost_keys::credentials::Credentials;
+use keyhost_keys::envelope::{Contents, Kind};
+use keyhost_keys::ephemeral::EphemeralResources;
+use keyhost_keys::git::is_git_unavailable;
+use keyhost_keys::key_provider::checks::passphrase::tracked_passphrase;
+use keyhost_keys::key_provider::metadata::Purpose;
+use keyhost_keys::key_provider::selection::advice::selection_advice;
+use keyhost_keys::key_provider::{KeyProviders, is_only_member};
+use keyhost_keys::kms::visible_descriptor;
+use keyhost_keys::readers::{Readers, post_quantum_advice};
+use keyhost_keys::state::{Sealed, StateEncryption};
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::{Message, advice, command, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use keyhost_storage::{MemoryStorage, Storage};
+use keyhost_tofu::diagnosis::Finding;
+use keyhost_tofu::guard::Coverage;
+use keyhost_tofu::team_commands::{Selector, TeamKey};
+use keyhost_tofu::{Agent, diagnosis, leftovers, team_commands as team};
 
 use super::init::{guard, own_config, passphrase};
 use crate::cli::{Global, Search};
@@ -123,7 +125,7 @@ impl Report {
         let Some(provider) = failed.key_provider() else {
             return;
         };
-        for address in config.providers_behind(provider) {
+        for address in providers_behind(config, provider) {
             let subject = address.to_string();
             self.rows.retain(|row| row.subject != subject);
         }
@@ -132,7 +134,7 @@ impl Report {
     /// Removes the row of an unapproved component if a block's row has the same refusal. Not every
     /// block is checked, for example under `exec` or if the store is unusable.
     fn withdraw_repeated_refusal(&mut self, component: &ComponentConfig) {
-        let Err(refusal) = component.require_approval() else {
+        let Err(refusal) = require_approval(component) else {
             return;
         };
         let refusal = refusal.to_string();
@@ -213,7 +215,7 @@ fn check_config(global: &Global, report: &mut Report) {
     check_secret_files(global, &config, report);
     if !has_agent
         && report.exit_code.is_none()
-        && let Some(problem) = providers.tracked_passphrase()
+        && let Some(problem) = tracked_passphrase(&providers)
     {
         report.add("git", Err(problem.into()));
     }
@@ -236,7 +238,7 @@ fn check_config(global: &Global, report: &mut Report) {
         }
     }
     check_team(&providers, report);
-    for advice in providers.selection_advice() {
+    for advice in selection_advice(&providers) {
         report.note("key", &advice);
     }
 
@@ -261,7 +263,7 @@ fn is_under_exec(global: &Global) -> bool {
 /// The team key, if it may depend on the module's *location*: the `states` block can give each set
 /// of backend settings its own `var_files`. [`check_module`] reports any error.
 fn team_key_of_location(global: &Global, config: &Config) -> Option<Selector> {
-    if !config.depends_on_location() {
+    if !depends_on_location(config) {
         return None;
     }
 
@@ -282,7 +284,7 @@ fn check_key_providers(
     for address in config.addresses(PluginKind::KeyProvider) {
         // Skip a provider that serves only as a member of the team key, because its passphrase or
         // credentials may belong to someone else.
-        if providers.is_only_member(address) {
+        if is_only_member(providers, address) {
             report.note(
                 &address.to_string(),
                 &message!("not checked, because it can only be a member of the team key"),
@@ -322,7 +324,7 @@ fn check_plugins(global: &Global, config: &Config, has_agent: bool, report: &mut
 
             let checked = check_plugin(global, config, address, Arc::clone(&storage));
             // A token may be set only in CI, so its absence is not a problem.
-            match config.token_caveat(address) {
+            match token_caveat(config, address) {
                 Some(caveat) if checked.is_ok() => report.note(&subject, &caveat),
                 _ => report.add(&subject, checked),
             }
@@ -370,7 +372,7 @@ fn check_components(global: &Global, config: &Config, report: &mut Report) {
 
         let name = component_subject(component);
         // No other check covers a component that only another member of the team key uses.
-        if let Err(refusal) = component.require_approval() {
+        if let Err(refusal) = require_approval(component) {
             report.add(&name, Err(error::refused_component(refusal)));
             continue;
         }
@@ -520,7 +522,8 @@ fn visible_attributes(
     component: &ComponentConfig,
 ) -> anyhow::Result<Vec<String>> {
     config.require_pin(component)?;
-    let loaded = global.load_component(&component.name, &keyhost::request(component))?;
+    let loaded =
+        global.load_component(&component.name, &keyhost_keys::loaded::request(component))?;
     let descriptor = visible_descriptor(&loaded, loaded.describe()?);
     Ok(config.visible_attributes(component, &descriptor))
 }
@@ -554,7 +557,7 @@ fn check_methods(global: &Global, config: &Config, report: &mut Report) {
         match try_method(global, config, target) {
             Ok(Some(readers)) => {
                 report.add(&method, Ok(format!("encrypts and decrypts {names}")));
-                if let Some(advice) = readers.post_quantum_advice() {
+                if let Some(advice) = post_quantum_advice(&readers) {
                     report.note(&method, &advice);
                 }
             }
@@ -646,7 +649,7 @@ fn check_clients(report: &mut Report) {
     for client in CLIENTS {
         // The `tofu` in `PATH` may be keyhost's shim, a link to keyhost that runs the real one.
         let real = match client {
-            "tofu" => keyhost::tofu::program::real(client.as_ref())
+            "tofu" => keyhost_tofu::program::real(client.as_ref())
                 .and_then(|real| real.into_string().ok()),
             _ => Some(client.to_owned()),
         };

@@ -27,12 +27,12 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use keyhost::agent::Server;
-use keyhost::tofu::{Invocation, bypass, guard};
 use keyhost_config::inputs::TF_ENCRYPTION;
 use keyhost_config::program::not_started;
+use keyhost_config::query::read_variables_for;
 use keyhost_secrets::message::{command, message};
 use keyhost_secrets::process::is_output_closed;
+use keyhost_tofu::{Invocation, Server, bypass, guard, prints_for_program, take_changed_lists};
 use rustix::process::Pid;
 use serde_json::{Map, Value};
 
@@ -79,7 +79,7 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     // warnings are held back. But the recovery options accept data that could be forged, so their
     // warnings always matter.
     let is_recovery = global.recovery_identity.is_some() || global.allow_retired;
-    if Invocation::new(&command.command).prints_for_program() && !is_recovery {
+    if prints_for_program(&Invocation::new(&command.command)) && !is_recovery {
         return stderr::warning_only_on_failure(|| prepare_and_run(global, command));
     }
     prepare_and_run(global, command)
@@ -98,7 +98,7 @@ fn prepare_and_run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     // the variables of its resources, and confirms that each secret matches its source when read
     // again. A nested `exec` does that too, because it has its own supervisor.
     let root = Arc::clone(setup.agent.root());
-    let lease_variables = root.config().read_variables_for(&command.addresses)?;
+    let lease_variables = read_variables_for(root.config(), &command.addresses)?;
     if !is_nested {
         setup.unlock(global, command)?;
     }
@@ -183,7 +183,7 @@ fn run_prepared(
         None => Ok(()),
     };
     add_after_write(guard::missing_after_command(&setup.agent));
-    lists::note_changed(setup.agent.take_changed_lists());
+    lists::note_changed(take_changed_lists(&setup.agent));
 
     checked?;
     if code != 0 {

@@ -14,11 +14,10 @@ use std::time::Duration;
 use std::{env, io};
 
 use anyhow::Context;
-use keyhost::agent::{Agent, Options};
-use keyhost::external_key_provider::{HEADER, answer, read_request};
-use keyhost::tofu::{BlockRequest, Callback};
 use keyhost_config::inputs::Inputs;
+use keyhost_keys::external_key_provider::{HEADER, answer, read_request};
 use keyhost_secrets::message::message;
+use keyhost_tofu::{Agent, BlockRequest, Callback, Options};
 
 use crate::cli::values::parse_time_limit;
 use crate::cli::{External, Global};

@@ -22,8 +22,6 @@ use std::fs;
 use std::path::{self, Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
-use keyhost::tofu::{self, Form};
-use keyhost::{defaults, unit};
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
 use keyhost_config::syntax::Syntax;
@@ -31,6 +29,8 @@ use keyhost_config::target::TargetName;
 use keyhost_config::template::quote;
 use keyhost_config::{Config, lookup};
 use keyhost_secrets::message::{Advice, Message, advice, command, message, shell_word};
+use keyhost_tofu as tofu;
+use keyhost_tofu::{Form, defaults, unit};
 
 use crate::advice::{self, CommandContext};
 use crate::cli::{Global, Guards, Init, InitPrint, Kdf, Search};
@@ -170,7 +170,7 @@ fn proof_of_lost_config(config: &Path) -> Option<Message> {
 
     let tracked = missing_configs(config)
         .into_iter()
-        .find(|path| unit::is_listed_by_git(path, &["--cached"]))?;
+        .find(|path| keyhost_keys::git::is_listed_by_git(path, &["--cached"]))?;
     Some(message!(
         "Git tracks {}, but the file is missing",
         files::shown(&tracked),

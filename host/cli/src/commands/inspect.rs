@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use anyhow::Context;
-use keyhost::key_provider::kms::KmsComponent;
 use keyhost_components::Official;
+use keyhost_keys::kms::{KmsComponent, authentication_schemes};
 use keyhost_policy::descriptor::{Attribute, AttributeType, Descriptor, Output, is_name};
 use keyhost_policy::grants::Grants;
 use keyhost_policy::kind::PluginKind;
@@ -13,7 +13,7 @@ use keyhost_sandbox::component::Request;
 use keyhost_sandbox::component::imports::Interface;
 use keyhost_sandbox::fault::Fault;
 use keyhost_sandbox::plugins::error::CallError;
-use keyhost_secrets::message::{message, shell_word};
+use keyhost_secrets::message::{command, message, shell_word};
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text;
 use serde_json::{Map, Value, json};
@@ -46,13 +46,15 @@ pub(crate) fn run(global: &Global, command: &Inspect) -> anyhow::Result<()> {
         .flat_map(|config| config.components())
         .find(|component| name == Some(&component.name) && component.official.is_none());
     let bundled = name.and_then(keyhost_components::named);
-    let registry = keyhost::key_provider::Registry::default();
+    let registry = keyhost_keys::key_provider::Registry::default();
     let native = registry
         .descriptors()
         .find(|native| name == Some(&native.id));
 
     let mut inspection = match (configured, bundled, native) {
-        (Some(configured), ..) => Inspection::load(global, keyhost::request(configured))?,
+        (Some(configured), ..) => {
+            Inspection::load(global, keyhost_keys::loaded::request(configured))?
+        }
         (None, None, Some(native)) => {
             return match command.format {
                 Format::Text => files::print(native_text(native)),
@@ -122,8 +124,8 @@ fn type_name(argument: &Path) -> Result<Option<&str>, UsageError> {
     if name.is_some_and(|name| name.starts_with("oci://")) {
         let message = message!(
             "`inspect` does not download components",
-            help = "`keyhost add --dry-run {}` shows and tests it, and adds nothing",
-            shell_word(&files::shown(argument))
+            help = "`{}` shows and tests it, and adds nothing",
+            command!("add --dry-run {}", shell_word(&files::shown(argument)))
         );
         return Err(UsageError::new(message));
     }
@@ -363,7 +365,7 @@ impl KmsInspection {
     }
 
     fn text(&self) -> String {
-        let scheme = self.component.authentication_schemes().join("` or `");
+        let scheme = authentication_schemes(&self.component).join("` or `");
         let mut text =
             format!("kms          the host sends data keys, with `{scheme}` authentication, to");
         if self.destinations.is_empty() {
@@ -381,7 +383,7 @@ impl KmsInspection {
     fn json(&self) -> Value {
         json!({
             "authentication": self.component.authentication(),
-            "authentication_schemes": self.component.authentication_schemes(),
+            "authentication_schemes": authentication_schemes(&self.component),
             "destinations": self.destinations,
         })
     }

@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
-use keyhost::key_provider::kms::KmsComponent;
 use keyhost_config::components::ComponentConfig;
+use keyhost_keys::kms::KmsComponent;
 use keyhost_oci::{Artifact, Credentials};
 use keyhost_policy::descriptor::Descriptor;
 use keyhost_policy::grants::Grants;

@@ -1,9 +1,9 @@
 use anyhow::Context;
-use keyhost::key_provider::kms::{Review, visible_descriptor};
 use keyhost_config::Config;
 use keyhost_config::components::{ComponentConfig, ComponentEditor};
 use keyhost_config::module::own_file;
 use keyhost_config::pin::pinned;
+use keyhost_keys::kms::{concerns_bundled, review_allowing, visible_descriptor};
 use keyhost_policy::grants::Grants;
 use keyhost_sandbox::plugins::component::Component;
 
@@ -29,7 +29,7 @@ pub(crate) fn run(global: &Global, command: &Pin) -> anyhow::Result<()> {
     for configured in config.chosen_components(&command.components)? {
         let name = &configured.name;
         let needs_pin = configured.official.is_none() || configured.sha256.is_some();
-        let needs_review = Review::concerns_bundled(&config, name);
+        let needs_review = concerns_bundled(&config, name);
         if !needs_pin && !needs_review && command.components.is_empty() {
             continue;
         }
@@ -51,7 +51,7 @@ pub(crate) fn run(global: &Global, command: &Pin) -> anyhow::Result<()> {
         if component.is_kms() {
             let declared = component.describe()?;
             let key_fields = &command.allow_key_field;
-            let review = Review::allowing(&config, configured, &component, &declared, key_fields)?;
+            let review = review_allowing(&config, configured, &component, &declared, key_fields)?;
             report += &review.summary;
             if let Some(grant) = review.grant {
                 let mut editor = ComponentEditor::new(&text, &path, name);
@@ -94,7 +94,7 @@ fn load(
     config: &Config,
     configured: &ComponentConfig,
 ) -> anyhow::Result<Component> {
-    let mut request = keyhost::request(configured);
+    let mut request = keyhost_keys::loaded::request(configured);
     match configured.source {
         // A downloaded component must match its existing pin. Only `keyhost add`, which verifies
         // the signature, may change that digest.

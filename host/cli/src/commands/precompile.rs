@@ -53,6 +53,6 @@ fn request(component: &ComponentConfig) -> Request<'_> {
     Request {
         // Granting every import is safe, because the component is only compiled, never run.
         grants: Grants::to_look_at(),
-        ..keyhost::request(component)
+        ..keyhost_keys::loaded::request(component)
     }
 }

@@ -1,9 +1,9 @@
 use std::collections::BTreeMap;
 
 use anyhow::Context;
-use keyhost::envelope::Contents;
-use keyhost::external_key_provider::metadata::unwrap;
-use keyhost::key_provider::metadata::{Purpose, StoredMetadata};
+use keyhost_keys::envelope::Contents;
+use keyhost_keys::external_key_provider::metadata::unwrap;
+use keyhost_keys::key_provider::metadata::{Purpose, StoredMetadata};
 use keyhost_secrets::secret::Secret;
 use serde::Serialize;
 use serde_json::value::RawValue;

@@ -2,12 +2,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use anyhow::bail;
-use keyhost::envelope::is_encrypted;
-use keyhost::tofu::diagnosis::Finding;
-use keyhost::tofu::{Migration, Module, OtherMethod, Rekeyed};
 use keyhost_config::module::guard_files;
+use keyhost_keys::envelope::is_encrypted;
+use keyhost_keys::migration::{Migration, OtherMethod};
 use keyhost_secrets::message::{Message, command, message};
 use keyhost_secrets::shown_text::sanitize;
+use keyhost_tofu::diagnosis::Finding;
+use keyhost_tofu::guard::missing_guard;
+use keyhost_tofu::inventory::in_workspace;
+use keyhost_tofu::{Module, Rekeyed, take_rekeyed_lists};
 
 use super::init::guard::add_after_write;
 use super::init::lists;
@@ -31,7 +34,7 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
     let mut inventory =
         modules::inventory_with_options(global, &command.modules, encryption, migration)?;
     if let Some(name) = &command.workspace {
-        inventory = inventory.workspace(name.clone());
+        inventory = in_workspace(inventory, name.clone());
     }
 
     let mut report = Report::default();
@@ -81,7 +84,11 @@ struct Finished {
 }
 
 /// Rewrites one state.
-fn rekey(command: &Rekey, module: &Module<'_>, workspace: &str) -> keyhost::Result<Finished> {
+fn rekey(
+    command: &Rekey,
+    module: &Module<'_>,
+    workspace: &str,
+) -> keyhost_keys::error::Result<Finished> {
     if !command.allow_unlocked {
         module.require_locking()?;
     }
@@ -103,7 +110,7 @@ fn rekey(command: &Rekey, module: &Module<'_>, workspace: &str) -> keyhost::Resu
     };
 
     let is_written = result.is_some() && !command.dry_run && !is_migrating_away;
-    let unguarded = is_written.then(|| module.missing_guard(workspace));
+    let unguarded = is_written.then(|| missing_guard(module, workspace));
 
     let state = result.map(|rekeyed| (rekeyed, advice::current().for_state(module, workspace)));
     Ok(Finished {
@@ -111,7 +118,7 @@ fn rekey(command: &Rekey, module: &Module<'_>, workspace: &str) -> keyhost::Resu
         location: module.location(workspace),
         backups,
         unguarded: unguarded.flatten(),
-        changed_lists: module.take_changed_lists(),
+        changed_lists: take_rekeyed_lists(module),
     })
 }
 

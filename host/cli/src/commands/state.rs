@@ -9,19 +9,22 @@ use std::path::{Path, PathBuf};
 use std::sync::{OnceLock, mpsc};
 
 use anyhow::{Context, bail, ensure};
-use keyhost::envelope::{self, Contents, Kind};
-use keyhost::key_provider::KeyProviders;
-use keyhost::readers::Readers;
-use keyhost::state::Sealed;
-use keyhost::state::indent::write_indented;
-use keyhost::team;
-use keyhost::unit::StatePaths;
-use keyhost::{StateEncryption, TargetName};
 use keyhost_config::Config;
+use keyhost_config::query::has_methods;
 use keyhost_config::source::ConfigError;
+use keyhost_config::target::TargetName;
+use keyhost_keys::envelope;
+use keyhost_keys::envelope::{Contents, Kind, with_identity};
+use keyhost_keys::key_provider::KeyProviders;
+use keyhost_keys::readers::Readers;
+use keyhost_keys::state::drift::reader_changes;
+use keyhost_keys::state::indent::write_indented;
+use keyhost_keys::state::{Sealed, StateEncryption, needs_rotation, open_for_output, seal_over};
 use keyhost_secrets::message::{Message, command, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
+use keyhost_tofu::team_commands as team;
+use keyhost_tofu::unit::StatePaths;
 use serde_json::json;
 
 use crate::cli::{
@@ -57,7 +60,7 @@ fn decrypt(global: &Global, command: &StateDecrypt) -> anyhow::Result<()> {
         let contents = Contents::of(bytes)?;
         let (encryption, kind) = targets.of(&contents)?;
         let changed = matches!(contents, Contents::Encrypted(_));
-        let opened = encryption.open_for_output(contents, kind)?;
+        let opened = open_for_output(&encryption, contents, kind)?;
 
         let outcome = Outcome {
             changed,
@@ -89,7 +92,7 @@ fn encrypt(global: &Global, command: &StateEncrypt) -> anyhow::Result<()> {
         ..global.clone()
     };
     rewrite::run(global, files, destination, "encrypted", |targets, bytes| {
-        let (contents, identity) = Contents::with_identity(bytes)?;
+        let (contents, identity) = with_identity(bytes)?;
         let target = targets.of(&contents);
         let plaintext = match contents {
             Contents::Plain(_, plaintext) => plaintext,
@@ -115,7 +118,7 @@ fn encrypt(global: &Global, command: &StateEncrypt) -> anyhow::Result<()> {
         let (encryption, kind) = target?;
         let replaced = destination.output.as_deref().and_then(encrypted_file);
         let readers = replaced.as_ref().map(readers);
-        let sealed = encryption.seal_over(replaced, plaintext, kind, identity)?;
+        let sealed = seal_over(&encryption, replaced, plaintext, kind, identity)?;
         // OpenTofu allows `unencrypted` as the primary method, but here it is an error, because the
         // user explicitly asked for encryption.
         if matches!(sealed, Sealed::Unencrypted(_)) {
@@ -162,7 +165,7 @@ fn rotate(global: &Global, command: &StateRotate) -> anyhow::Result<()> {
         let rotated = encryption.rotate(contents, kind)?;
         if let Sealed::Envelope(envelope) = &rotated.sealed {
             let after = Readers::of_envelope(envelope);
-            report.send(targets.providers.reader_changes(&before, &after))?;
+            report.send(reader_changes(&targets.providers, &before, &after))?;
         }
 
         let outcome = Outcome {
@@ -195,7 +198,7 @@ fn check_rotation(global: &Global, files: &StateFiles) -> anyhow::Result<()> {
     batch::check(files, Some(&config), "up to date", |path| {
         with_contents(path, "cannot be checked", |contents| {
             let (encryption, kind) = targets.of(&contents)?;
-            Ok(!encryption.needs_rotation(contents, kind)?)
+            Ok(!needs_rotation(&encryption, contents, kind)?)
         })
     })
 }
@@ -318,7 +321,10 @@ impl<'a> Targets<'a> {
     /// If no method decrypts a file that belongs to a state with another key, says so. The methods'
     /// own advice, such as to update the checkout or to check the passphrase, would mislead.
     fn name_owner(&self, global: &Global, file: &Path, error: anyhow::Error) -> anyhow::Error {
-        let is_undecrypted = matches!(error.downcast_ref(), Some(keyhost::Error::Closed { .. }));
+        let is_undecrypted = matches!(
+            error.downcast_ref(),
+            Some(keyhost_keys::error::Error::Closed { .. })
+        );
         if is_undecrypted && let Some(owner) = team::other_owner(&self.providers, file) {
             return owner.into();
         }
@@ -356,7 +362,7 @@ impl<'a> Targets<'a> {
             // not encrypt plans, treat it as a state.
             (None, Kind::Plan)
                 if matches!(contents, Contents::Encrypted(_))
-                    && !self.config.has_methods(&TargetName::Plan) =>
+                    && !has_methods(self.config, &TargetName::Plan) =>
             {
                 TargetName::State
             }

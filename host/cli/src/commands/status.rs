@@ -17,10 +17,14 @@ use std::collections::BTreeSet;
 use std::io;
 
 use anyhow::bail;
-use keyhost::team::{Access, AccessReport, Exposures, Who};
-use keyhost::tofu;
 use keyhost_secrets::message::message;
 use keyhost_secrets::terminal;
+use keyhost_tofu as tofu;
+use keyhost_tofu::as_recovery_drill;
+use keyhost_tofu::leftovers::find_leftovers;
+use keyhost_tofu::team_commands::{
+    Access, AccessReport, Exposures, Who, state_access, takes_value,
+};
 use serde_json::{Value, json};
 
 use self::findings::Findings;
@@ -39,10 +43,10 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
     let who = super::team::identify(&command.without)?;
     let purpose = purpose(global, command, &who)?;
 
-    let encryption = global
-        .tofu_encryption()?
-        .access(tofu::Access::ReadOnly)
-        .recovery_drill(is_drill);
+    let encryption = as_recovery_drill(
+        global.tofu_encryption()?.access(tofu::Access::ReadOnly),
+        is_drill,
+    );
     let migration = command.modules.migration();
     let mut inventory =
         modules::inventory_with_options(global, &command.modules, encryption, migration)?;
@@ -81,7 +85,7 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
         for directory in &command.modules.directories {
             report
                 .findings
-                .add_leftovers(inventory.leftovers(directory));
+                .add_leftovers(find_leftovers(&mut inventory, directory));
         }
     }
 
@@ -127,18 +131,20 @@ fn examine(
     module: &tofu::Module<'_>,
     workspace: &str,
     purpose: ScanPurpose,
-) -> keyhost::Result<Option<Examined>> {
+) -> keyhost_keys::error::Result<Option<Examined>> {
     let mut status = module.status(workspace)?;
     // Only a drill sets `outdated_generation`. Without `--check`, a drill asks only whether the
     // recovery identity decrypts the state, so an outdated generation is no problem.
     if purpose == ScanPurpose::Show {
-        status.outdated_generation = None;
+        status.details.outdated_generation = None;
     }
-    status.problems.extend(status.outdated_generation.clone());
+    status
+        .problems
+        .extend(status.details.outdated_generation.clone());
 
     let is_cancelled = terminal::is_interrupted() && status.encrypted && status.method.is_none();
     let access = match purpose {
-        ScanPurpose::Prove => module.access(workspace, &status)?,
+        ScanPurpose::Prove => state_access(module, workspace, &status)?,
         _ => Access::default(),
     };
 
@@ -151,7 +157,7 @@ fn examine(
     let advice = advice::current();
     let environment_variables = advice
         .exported()
-        .filter(|name| module.takes_value(workspace, name));
+        .filter(|name| takes_value(module, workspace, name));
     Ok(Some(Examined {
         status,
         environment_variables: environment_variables.map(str::to_owned).collect(),

@@ -16,11 +16,12 @@ mod setup;
 use std::path::Path;
 
 use anyhow::ensure;
-use keyhost::KeyProviders;
-use keyhost::team::{Access, KeySummary, MAXIMUM_SIZE, Outcome, Retirement, Summary, TeamKey, Who};
 use keyhost_config::Config;
 use keyhost_config::lookup::relative;
+use keyhost_keys::key_provider::KeyProviders;
+use keyhost_keys::team::file::MAXIMUM_SIZE;
 use keyhost_secrets::message::{advice, command, message, shell_word};
+use keyhost_tofu::team_commands::{Access, KeySummary, Outcome, Retirement, Summary, TeamKey, Who};
 use zeroize::Zeroizing;
 
 use crate::advice::{self, CommandContext};
@@ -53,7 +54,7 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
         global.found_config = Some(config?);
     }
     let global = &global;
-    let edit = |change: &dyn Fn(&TeamKey<'_>) -> keyhost::Result<Outcome>| {
+    let edit = |change: &dyn Fn(&TeamKey<'_>) -> keyhost_keys::error::Result<Outcome>| {
         with_key(global, team, |key| report(global, key, &change(key)?, ""))
     };
 

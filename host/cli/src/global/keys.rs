@@ -11,13 +11,13 @@
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
-use keyhost::agent::{Client, Options};
-use keyhost::key_provider::KeyProviders;
-use keyhost::recovery::RecoveryIdentity;
-use keyhost::team::Unlocked;
-use keyhost::unit;
 use keyhost_config::Config;
 use keyhost_config::inputs::Inputs;
+use keyhost_keys::agent::Client;
+use keyhost_keys::key_provider::{KeyProviders, naming_team_blocks, with_unlocked};
+use keyhost_keys::recovery::RecoveryIdentity;
+use keyhost_keys::team::Unlocked;
+use keyhost_tofu::{Options, unit};
 
 use super::{TerminalCallbacks, cache, unwrap_config_error};
 use crate::advice;
@@ -50,7 +50,7 @@ impl Global {
     /// process.
     pub(crate) fn via_agent_or_locally<T>(
         &self,
-        request: impl FnOnce(&Client) -> keyhost::error::Result<Option<T>>,
+        request: impl FnOnce(&Client) -> keyhost_keys::error::Result<Option<T>>,
         local: impl FnOnce(&Config, KeyProviders<'_>) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
         if let Some(agent) = self.agent_client()
@@ -66,14 +66,8 @@ impl Global {
     /// A client for the agent of the enclosing `keyhost exec`. `None` if there is no agent, or if
     /// this command's options could select different keys.
     pub(crate) fn agent_client(&self) -> Option<Client> {
-        let client = Client::from_environment(&self.config_path())?;
-        if !self.can_use_enclosing_agent() {
-            return None;
-        }
-
-        // The environment can select different keys too. The client sends it, for the agent to
-        // compare with its own.
-        Some(client.workspace(&self.workspace()).comparing_inputs(true))
+        keyhost_tofu::comparing_client(&self.config_path(), &self.workspace())
+            .filter(|_| self.can_use_enclosing_agent())
     }
 
     /// Whether this command may use the keys of an enclosing `keyhost exec`, because none of its
@@ -98,7 +92,7 @@ impl Global {
         &self,
         directory: &Path,
         inputs: Inputs,
-    ) -> keyhost::Result<Options> {
+    ) -> keyhost_keys::error::Result<Options> {
         let path = self
             .find_config(Path::new(""))
             .or_else(|_| self.find_config(directory))?;
@@ -139,10 +133,9 @@ fn configure(
     recovery_identity: Option<RecoveryIdentity>,
     allows_retired: bool,
 ) -> KeyProviders<'_> {
-    providers
+    let providers = providers
         .with_recovery_identity(recovery_identity)
-        .allow_retired(allows_retired)
-        .with_unlocked(UNLOCKED.clone())
-        // Errors add `--key` to the `team` commands that they suggest.
-        .naming_team_blocks()
+        .allow_retired(allows_retired);
+    // Errors add `--key` to the `team` commands that they suggest.
+    naming_team_blocks(with_unlocked(providers, UNLOCKED.clone()))
 }

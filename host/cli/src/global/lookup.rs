@@ -12,13 +12,13 @@
 
 use std::path::{Path, PathBuf};
 
-use keyhost::{defaults, unit};
 use keyhost_config::lookup::relative;
 use keyhost_config::paths::canonical;
 use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
 use keyhost_config::workspace;
 use keyhost_secrets::message::{Message, advice, command, message};
+use keyhost_tofu::{defaults, unit};
 
 use super::unwrap_config_error;
 use crate::cli::team::{Team, search_for};
@@ -42,7 +42,7 @@ impl Global {
     }
 
     /// The path of the configuration for `directory`.
-    pub(super) fn find_config(&self, directory: &Path) -> keyhost::Result<PathBuf> {
+    pub(super) fn find_config(&self, directory: &Path) -> keyhost_keys::error::Result<PathBuf> {
         if let Some(path) = self.named_config().or(self.found_config.clone()) {
             return Ok(path);
         }
@@ -62,7 +62,10 @@ impl Global {
     }
 
     /// The configuration for the `--key-file` of a `team` command, if it has that option.
-    pub(crate) fn config_of_key_file(&self, team: &Team) -> Option<keyhost::Result<PathBuf>> {
+    pub(crate) fn config_of_key_file(
+        &self,
+        team: &Team,
+    ) -> Option<keyhost_keys::error::Result<PathBuf>> {
         let directory = files::parent(team.key_file()?);
         Some(
             self.searching(search_for(team.key.as_ref()))

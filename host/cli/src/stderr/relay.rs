@@ -8,10 +8,10 @@ use std::os::unix::process::parent_id;
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use keyhost::tofu::Invocation;
 use keyhost_config::program::show_on_terminal;
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::{process_table, shown_text};
+use keyhost_tofu::{calling_tofu, prints_for_program};
 use rustix::process::geteuid;
 
 /// How many of a user's latest warnings are remembered.
@@ -19,7 +19,7 @@ const REMEMBERED: usize = 64;
 
 /// Shows a warning on the terminal or, without one, in a CI job's log.
 pub(super) fn warning(text: &str) {
-    let Some(tofu) = Invocation::of_calling_tofu() else {
+    let Some(tofu) = calling_tofu() else {
         return to_terminal(text);
     };
     if is_repeated(text).unwrap_or(false) {
@@ -28,7 +28,7 @@ pub(super) fn warning(text: &str) {
 
     if File::open("/dev/tty").is_ok() {
         to_terminal(text);
-    } else if !tofu.prints_for_program() {
+    } else if !prints_for_program(&tofu) {
         // There is nowhere to report a failure.
         let _ = to_parent(text);
     }

@@ -193,7 +193,9 @@ fn returned_metadata_is_bounded() {
         match faulty(name, "").result.expect_err("refused") {
             Error::Contract { breach, .. } => {
                 assert!(
-                    breach.contains(&format!("`limits {{ {limit} =")),
+                    breach
+                        .to_string()
+                        .contains(&format!("`limits {{ {limit} =")),
                     "{breach}"
                 );
             }

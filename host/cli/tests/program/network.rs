@@ -5,8 +5,10 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
-use keyhost::component::{Component, Engine, Given, Limit, Limits, Observer, Request};
+use keyhost::component::{Component, Engine, Given, Limit, Limits, Request};
 use keyhost_policy::log::{Crash, Level, LogSink};
+use keyhost_sandbox::observer::Instrument;
+use keyhost_sandbox::plugins::component::{instrumented, take_offline};
 use tempfile::TempDir;
 
 use crate::listener::Listener;
@@ -129,7 +131,7 @@ impl Watcher {
     }
 }
 
-impl Observer for Watcher {
+impl Instrument for Watcher {
     fn secret(&self, _: &[u8]) {
         self.record("secret".to_owned());
     }
@@ -159,7 +161,7 @@ impl Observer for Watcher {
 fn a_granted_host_is_contacted() {
     let fixture = Fixture::new();
     let watcher = Watcher::claiming(0);
-    let component = fixture.load(fixture.host()).with_observer(watcher.clone());
+    let component = instrumented(fixture.load(fixture.host()), watcher.clone());
 
     assert!(is_answered(&component));
     assert_eq!(watcher.events(), ["response 204"]);
@@ -210,9 +212,9 @@ fn requests_after_the_32nd_fail_with_one_warning() {
 fn an_offline_component_shows_its_request_only_to_the_observer() {
     let fixture = Fixture::new();
     let watcher = Watcher::claiming(0);
-    let component = fixture.load(fixture.host()).with_observer(watcher.clone());
+    let component = instrumented(fixture.load(fixture.host()), watcher.clone());
 
-    assert!(!is_answered(&component.offline()));
+    assert!(!is_answered(&take_offline(component)));
     assert_eq!(watcher.events(), ["unsent GET"]);
     assert_eq!(fixture.connections(), 0);
 }
@@ -221,7 +223,7 @@ fn an_offline_component_shows_its_request_only_to_the_observer() {
 fn an_observer_that_stops_simulating_cannot_lift_the_grant() {
     let fixture = Fixture::new();
     let watcher = Watcher::claiming(1);
-    let component = fixture.load("127.0.0.1").with_observer(watcher.clone());
+    let component = instrumented(fixture.load("127.0.0.1"), watcher.clone());
 
     assert!(is_answered(&component));
     assert!(!is_answered(&component));
@@ -234,8 +236,8 @@ fn describe_reaches_neither_a_server_nor_an_observer() {
     let fixture = Fixture::new();
     let watcher = Watcher::claiming(usize::MAX);
     let online = fixture.load(fixture.host());
-    let simulated = online.clone().with_observer(watcher.clone());
-    let offline = simulated.clone().offline();
+    let simulated = instrumented(online.clone(), watcher.clone());
+    let offline = take_offline(simulated.clone());
 
     for component in [online, simulated, offline] {
         let descriptor = component.describe().expect("descriptor");
@@ -311,7 +313,7 @@ fn a_crash_does_not_repeat_a_credential_that_was_logged_before_its_use() {
 fn a_harness_learns_the_credential_and_sees_its_leak() {
     let fixture = Fixture::new();
     let watcher = Watcher::claiming(0);
-    let component = fixture.load(fixture.host()).with_observer(watcher.clone());
+    let component = instrumented(fixture.load(fixture.host()), watcher.clone());
 
     let error = error_of_provide(&component.without_redaction(), None);
 

@@ -146,7 +146,6 @@ fn check_override_targets(sources: &Sources, base: &Body, over: &Body) -> Result
 ///
 /// # Errors
 /// [`ConfigError`] if the file cannot be parsed.
-#[doc(hidden)]
 pub fn encryption_blocks(config: &Path, inputs: &Inputs) -> Result<Vec<String>, ConfigError> {
     let mut sources = Sources::new(shown_text::path(config));
     let mut body = file(&mut sources, config)?;

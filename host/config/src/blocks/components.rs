@@ -1,7 +1,7 @@
 //! Bundled components and `component` blocks: their files, registries, pins, grants and limits.
 //! Nothing here uses the network.
 
-mod approval;
+pub(crate) mod approval;
 pub(crate) mod listing;
 
 use std::collections::BTreeMap;
@@ -11,7 +11,7 @@ use hcl::Value;
 use keyhost_components::Official;
 use keyhost_policy::grants::Grants;
 use keyhost_policy::host_name::HostName;
-use keyhost_policy::kms::Service;
+use keyhost_policy::kms::{Service, granted_service};
 use keyhost_policy::limits::{Limit, Limits};
 use keyhost_secrets::env_path;
 use keyhost_secrets::message::{Explain, Message, advice, command, message};
@@ -419,7 +419,7 @@ fn kms_grants(value: &Value) -> Result<Vec<Service>, Message> {
     serde_json::to_value(value)
         .and_then(serde_json::from_value::<Vec<_>>)
         .map_err(|error| error.to_string())
-        .and_then(|grants| grants.into_iter().map(Service::from_grant).collect())
+        .and_then(|grants| grants.into_iter().map(granted_service).collect())
         .map_err(|error| {
             message!(
                 "invalid `kms` grant: {error}",

@@ -167,7 +167,6 @@ impl States {
     ///
     /// # Errors
     /// [`ConfigError`] if a block names the module, and its file pattern matches nothing.
-    #[doc(hidden)]
     pub fn locations(
         &self,
         directory: &Path,
@@ -299,7 +298,6 @@ fn of_label(label: &Path) -> Option<Result<Pattern, &'static str>> {
 
 impl Declaration {
     /// Whether the label names or matches `directory`, which is relative to the configuration.
-    #[doc(hidden)]
     pub fn applies_to(&self, directory: &Path) -> bool {
         composed(&self.directory) == composed(directory)
             || self
@@ -309,13 +307,11 @@ impl Declaration {
     }
 
     /// Whether the label is a pattern.
-    #[doc(hidden)]
     pub fn is_pattern(&self) -> bool {
         self.pattern.is_some()
     }
 
     /// The files of `backend_config`, without its `NAME=VALUE` entries.
-    #[doc(hidden)]
     pub fn backend_files(&self) -> impl Iterator<Item = &String> {
         self.backend_config.iter().filter(|entry| is_file(entry))
     }
@@ -348,7 +344,6 @@ impl Declaration {
     }
 
     /// The error for a block whose patterns match nothing.
-    #[doc(hidden)]
     pub fn unmatched(&self) -> ConfigError {
         ConfigError::from(message!(
             "{}: the block's patterns match no module or file",

@@ -73,91 +73,10 @@ impl Context {
         self
     }
 
-    /// Disables the default of the variable `name`. Using the variable is then an error, unless an
-    /// input sets it or it has a `command` or `file`. `reason` says why the default may be wrong,
-    /// and has advice.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn withhold(mut self, name: &str, reason: impl Explain) -> Self {
-        self.withheld.insert(name.to_owned(), reason.explain());
-        self
-    }
-
-    /// Ignores the values of the variable `name` from sources up to `rank`, because a higher source
-    /// is known to exist, and is not available.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn outrank(mut self, name: &str, rank: Rank) -> Self {
-        self.outranked.insert(name.to_owned(), rank);
-        self
-    }
-
-    /// Ignores the `-var` values with these names if the configuration does not declare them,
-    /// because they may be meant for another configuration or for a backend.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn optional_values(mut self, names: impl IntoIterator<Item = String>) -> Self {
-        self.optional_values.extend(names);
-        self
-    }
-
-    /// Sets the `var_files` that the `states` block declares for the current state. They override
-    /// all inputs, but cannot set a variable that has a `command` or `file`.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn state_files(mut self, paths: Vec<PathBuf>) -> Self {
-        self.state_files = paths;
-        self
-    }
-
-    /// A context with default options, for loading another configuration. It shares this context's
-    /// cache, because a pipe can be read only once. Its [`Context::has_changed`] covers only the
-    /// files that are read through the new context.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn fork(&self) -> Self {
-        Self {
-            shared: Arc::clone(&self.shared),
-            ..Self::default()
-        }
-    }
-
-    /// The variables that a variables file sets.
-    #[doc(hidden)]
-    pub fn variables_in(&self, path: &Path) -> Result<Vec<String>, ConfigError> {
-        let source = self.read(path)?;
-        let body = Syntax::of_variables(path, &source).parse_selected(
-            &source,
-            &VARIABLES_FILE,
-            &|_| false,
-        )?;
-        Ok(body
-            .attributes
-            .into_iter()
-            .map(|attribute| attribute.name)
-            .collect())
-    }
-
     /// Whether the contents of a configuration file or variables file have changed since it was
     /// read.
     pub fn has_changed(&self) -> bool {
-        self.changed_file().is_some()
-    }
-
-    /// The first file that [has changed](Context::has_changed).
-    #[doc(hidden)]
-    pub fn changed_file(&self) -> Option<PathBuf> {
-        let watched = self.watched.lock().clone();
-        let texts = self.shared.texts.lock();
-
-        watched.into_iter().find(|path| {
-            let current = if path.is_file() {
-                read(path).ok()
-            } else {
-                None
-            };
-            current.as_ref().map(Source::text) != texts.get(path).map(|text| text.as_str())
-        })
+        changed_file(self).is_some()
     }
 
     pub(crate) fn read(&self, path: &Path) -> Result<Source, ConfigError> {
@@ -199,6 +118,77 @@ impl Context {
         outputs.insert(command.clone(), output.clone().into());
         Ok(output)
     }
+}
+
+/// The first file that [has changed](Context::has_changed).
+pub fn changed_file(context: &Context) -> Option<PathBuf> {
+    let watched = context.watched.lock().clone();
+    let texts = context.shared.texts.lock();
+
+    watched.into_iter().find(|path| {
+        let current = if path.is_file() {
+            read(path).ok()
+        } else {
+            None
+        };
+        current.as_ref().map(Source::text) != texts.get(path).map(|text| text.as_str())
+    })
+}
+
+/// The variables that a variables file sets.
+pub fn variables_in(context: &Context, path: &Path) -> Result<Vec<String>, ConfigError> {
+    let source = context.read(path)?;
+    let body =
+        Syntax::of_variables(path, &source).parse_selected(&source, &VARIABLES_FILE, &|_| false)?;
+    Ok(body
+        .attributes
+        .into_iter()
+        .map(|attribute| attribute.name)
+        .collect())
+}
+
+/// A context with default options, for loading another configuration. It shares this context's
+/// cache, because a pipe can be read only once. Its [`Context::has_changed`] covers only the
+/// files that are read through the new context.
+#[must_use]
+pub fn fork_context(context: &Context) -> Context {
+    Context {
+        shared: Arc::clone(&context.shared),
+        ..Context::default()
+    }
+}
+
+/// Sets the `var_files` that the `states` block declares for the current state. They override
+/// all inputs, but cannot set a variable that has a `command` or `file`.
+#[must_use]
+pub fn state_files(mut context: Context, paths: Vec<PathBuf>) -> Context {
+    context.state_files = paths;
+    context
+}
+
+/// Ignores the `-var` values with these names if the configuration does not declare them,
+/// because they may be meant for another configuration or for a backend.
+#[must_use]
+pub fn optional_values(mut context: Context, names: impl IntoIterator<Item = String>) -> Context {
+    context.optional_values.extend(names);
+    context
+}
+
+/// Ignores the values of the variable `name` from sources up to `rank`, because a higher source
+/// is known to exist, and is not available.
+#[must_use]
+pub fn outrank(mut context: Context, name: &str, rank: Rank) -> Context {
+    context.outranked.insert(name.to_owned(), rank);
+    context
+}
+
+/// Disables the default of the variable `name`. Using the variable is then an error, unless an
+/// input sets it or it has a `command` or `file`. `reason` says why the default may be wrong,
+/// and has advice.
+#[must_use]
+pub fn withhold(mut context: Context, name: &str, reason: impl Explain) -> Context {
+    context.withheld.insert(name.to_owned(), reason.explain());
+    context
 }
 
 /// The change time (`ctime`) of a regular file. It is used instead of the modification time, which

@@ -45,7 +45,6 @@ pub struct Inputs {
 }
 
 /// The sources of a variable's value in [`Inputs`], from the lowest precedence to the highest.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Rank {

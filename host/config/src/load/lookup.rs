@@ -81,7 +81,6 @@ pub fn candidates(directory: &Path, boundary: Option<&Path>) -> Vec<Result<PathB
 }
 
 /// The part of a path before the first `.terragrunt-cache` or `.terraform` directory.
-#[doc(hidden)]
 pub fn outside_caches(path: &Path) -> PathBuf {
     path.iter()
         .take_while(|part| CACHES.iter().all(|cache| part != cache))
@@ -128,7 +127,6 @@ pub fn relative(path: &Path) -> PathBuf {
 }
 
 /// Makes `path` relative to `directory`. Both must be absolute.
-#[doc(hidden)]
 pub fn relative_to(directory: &Path, path: &Path) -> PathBuf {
     let common = directory
         .iter()

@@ -123,7 +123,6 @@ impl SecretSource {
 ///
 /// # Errors
 /// A predicate, such as "printed nothing". It contains neither the command nor the secret.
-#[doc(hidden)]
 pub fn run_secret_command(line: &str) -> Result<Secret, Message> {
     let words = Vec::from(["sh", "-c", line].map(str::to_owned));
     let bytes = run(&words, Path::new(""))?;

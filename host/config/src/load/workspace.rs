@@ -23,7 +23,6 @@ pub fn chosen(module: &Path) -> String {
 }
 
 /// Like [`chosen`], given the value of `TF_WORKSPACE` and the module's data directory.
-#[doc(hidden)]
 pub fn selected(variable: Option<&OsStr>, data_directory: &Path) -> String {
     if let Some(name) = variable {
         return name.to_string_lossy().into_owned();

@@ -11,7 +11,7 @@ use crate::blocks::assemble;
 use crate::language::evaluate::{Evaluator, Scope};
 use crate::language::names::{Symbols, Uses, locals};
 use crate::language::variable::variables;
-use crate::load::context::Context;
+use crate::load::context::{Context, fork_context};
 use crate::load::inputs::Inputs;
 use crate::load::module::ModuleFiles;
 use crate::load::source_map::Sources;
@@ -106,7 +106,7 @@ impl BackendBlock {
         inputs: &Inputs,
         overrides: &[String],
     ) -> Result<Evaluated, ConfigError> {
-        self.sources.context = context.fork();
+        self.sources.context = fork_context(context);
         self.sources.context.working_directory = Some(directory.to_owned());
 
         let given = self.overrides(directory, overrides)?;

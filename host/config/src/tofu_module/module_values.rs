@@ -16,7 +16,7 @@ use crate::blocks::assemble;
 use crate::language::names::{Symbols, Uses, locals};
 use crate::language::variable::{Variable, is_marked, variables};
 use crate::load;
-use crate::load::context::Context;
+use crate::load::context::{Context, fork_context, optional_values};
 use crate::load::inputs::Inputs;
 use crate::load::module::ModuleFiles;
 use crate::load::source_map::Sources;
@@ -260,7 +260,7 @@ pub fn values(
 ) -> Result<Map<String, Value>, ConfigError> {
     // A `--var` may be meant for keyhost's configuration, so the module need not declare it.
     let optional = inputs.values.iter().map(|(name, _)| name.clone());
-    let context = context.fork().optional_values(optional);
+    let context = optional_values(fork_context(context), optional);
     let (sources, body) = read(directory, &context)?;
     let needed = VariableRoles::read(directory, inputs)?.encryption;
     let all = variables(&sources, &body, directory, &[], inputs)?;

@@ -40,7 +40,6 @@ pub struct Outline {
 }
 
 /// Where a method of a module gets its keys.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum OwnMethod {
@@ -55,7 +54,6 @@ pub enum OwnMethod {
 }
 
 /// A key provider that a module declares.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct OwnProvider {
@@ -90,9 +88,8 @@ impl Outline {
             .state
             .first()
             .and_then(|method| provider(encryption, method));
-        outline.has_remote_default = outline
-            .methods_of(&TargetName::Remote(String::new()))
-            .is_some();
+        outline.has_remote_default =
+            methods_of(&outline, &TargetName::Remote(String::new())).is_some();
         outline
     }
 
@@ -136,25 +133,23 @@ impl Outline {
             .and_then(|provider| provider.keyhost_address)
             .map_or(OwnMethod::Other, OwnMethod::Keyhost)
     }
+}
 
-    /// The method of a target and its fallbacks, if the module has a block for it.
-    #[doc(hidden)]
-    pub fn methods_of(&self, name: &TargetName) -> Option<&[OwnMethod]> {
-        let (_, methods) = self.targets.iter().find(|(other, _)| other == name)?;
-        Some(methods)
-    }
+/// Whether a target has a key that does not come from keyhost, or that `state` lacks.
+pub fn has_other_keys(outline: &Outline, name: &TargetName) -> bool {
+    let state = methods_of(outline, &TargetName::State).unwrap_or_default();
+    let methods = methods_of(outline, name).unwrap_or_default();
+    methods.iter().any(|method| match method {
+        OwnMethod::Other => true,
+        OwnMethod::Keyhost(_) => !state.contains(method),
+        OwnMethod::Unencrypted | OwnMethod::Undeclared => false,
+    })
+}
 
-    /// Whether a target has a key that does not come from keyhost, or that `state` lacks.
-    #[doc(hidden)]
-    pub fn has_other_keys(&self, name: &TargetName) -> bool {
-        let state = self.methods_of(&TargetName::State).unwrap_or_default();
-        let methods = self.methods_of(name).unwrap_or_default();
-        methods.iter().any(|method| match method {
-            OwnMethod::Other => true,
-            OwnMethod::Keyhost(_) => !state.contains(method),
-            OwnMethod::Unencrypted | OwnMethod::Undeclared => false,
-        })
-    }
+/// The method of a target and its fallbacks, if the module has a block for it.
+pub fn methods_of<'a>(outline: &'a Outline, name: &TargetName) -> Option<&'a [OwnMethod]> {
+    let (_, methods) = outline.targets.iter().find(|(other, _)| other == name)?;
+    Some(methods)
 }
 
 /// Merges the module's encryption settings, and `TF_ENCRYPTION` over them.
@@ -171,7 +166,6 @@ fn merged_body(files: &ModuleFiles, inputs: &Inputs) -> Body {
 }
 
 /// The module's files that have an `encryption` block. Invalid files are skipped.
-#[doc(hidden)]
 pub fn files_with_encryption(directory: &Path) -> Vec<PathBuf> {
     let has_block = |mut body: Body| {
         normalise(&mut body);
@@ -189,7 +183,6 @@ pub fn files_with_encryption(directory: &Path) -> Vec<PathBuf> {
 
 /// Whether the module declares this variable, and has neither a default for it nor an automatically
 /// loaded variables file that mentions it. Invalid files are skipped.
-#[doc(hidden)]
 pub fn lacks_value(directory: &Path, name: &str) -> bool {
     let files = ModuleFiles::find(&directory.join(".")).unwrap_or_default();
     let blocks: Vec<_> = bodies_that_mention(&files, name)

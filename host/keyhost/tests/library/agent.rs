@@ -9,6 +9,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use keyhost::agent::{Agent, Client, Options, Server};
+use keyhost::component::Digest;
+use keyhost::error::Refused;
 use keyhost::key_provider::metadata::Purpose;
 use keyhost::{Error, Inputs, TeamError};
 use keyhost_test_support::{self as support, eventually, give_away};
@@ -44,18 +46,44 @@ fn exchange(server: &Server, request: &[u8]) -> Value {
     serde_json::from_slice(header).expect("JSON")
 }
 
-#[test]
-fn an_error_of_the_agent_keeps_its_type() {
+/// The error of an agent with these files, for the key of `key_provider.KIND.a`.
+fn error_of_agent(kind: &str, blocks: &str, files: &[(&str, &str)]) -> Error {
     let directory = tempfile::tempdir().expect("directory");
     let path = directory.path().join("keyhost.hcl");
-    let config = "encryption {\nkey_provider \"team\" \"a\" {}\n}";
+    let config = format!("{blocks}\nencryption {{\nkey_provider \"{kind}\" \"a\" {{}}\n}}");
     fs::write(&path, config).expect("configuration");
+    for (name, text) in files {
+        fs::write(directory.path().join(name), text).expect("file");
+    }
     let agent = Agent::new(Options::new(&path, Inputs::default())).expect("agent");
     let server = Server::start(agent).expect("server");
 
-    let address = "key_provider.team.a".parse().expect("address");
+    let address = format!("key_provider.{kind}.a").parse().expect("address");
     let result = Client::new(server.socket(), &path).provide(&address, &Purpose::Encrypt);
-    assert!(matches!(result, Err(Error::Team(TeamError::Missing(_)))));
+    result.err().expect("an error")
+}
+
+#[test]
+fn an_error_of_the_agent_keeps_its_type() {
+    let missing = error_of_agent("team", "", &[]);
+    assert!(
+        matches!(missing, Error::Team(TeamError::Missing(_))),
+        "{missing:?}"
+    );
+
+    let malformed = error_of_agent("team", "", &[("keyhost.team", "no key file")]);
+    assert!(
+        matches!(malformed, Error::Team(TeamError::Malformed { .. })),
+        "{malformed:?}"
+    );
+
+    let pin = Digest::of(b"the reviewed file");
+    let block = format!("component \"acme\" {{\npath = \"acme.wasm\"\nsha256 = \"{pin}\"\n}}");
+    let refused = error_of_agent("acme", &block, &[("acme.wasm", "\0asm, but another file")]);
+    assert!(
+        matches!(refused, Error::Refused { cause: Refused::Pin { expected, .. }, .. } if expected == pin),
+        "{refused:?}"
+    );
 }
 
 #[test]

@@ -65,8 +65,8 @@ impl KeyProvider for Kms {
         self.calls.lock().expect("calls").push("unwrap");
         let mut metadata: Value = serde_json::from_str(metadata).expect("JSON");
         match self.behaviour {
-            "denied" => Err(ProviderError::AccessDenied("forbidden".to_owned())),
-            "broken" => Err(ProviderError::Failed("invalid ciphertext".to_owned())),
+            "denied" => Err(ProviderError::AccessDenied("forbidden".into())),
+            "broken" => Err(ProviderError::Failed("invalid ciphertext".into())),
             "wrong" => Ok(Secret::new(vec![7; 16])),
             _ => Ok(Secret::new(
                 serde_json::from_value(metadata["key"].take()).expect("bytes"),
@@ -171,6 +171,7 @@ fn an_encrypt_only_key_is_reported_and_refused_as_a_session_key() {
                 providers
                     .encrypt_only(&address)
                     .expect(name)
+                    .to_string()
                     .contains(reason)
             );
             assert!(

@@ -5,23 +5,13 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 #[test]
-fn each_tree_uses_only_those_before_it() {
-    check_layers("keyhost", "", &["paths"], &[]);
-    check_layers("keyhost", "", &["git"], &["paths", "keys/team/file/HEADER"]);
-
-    // `Error` wraps the errors of `keys`, so those two are one layer. The root's other names are
-    // re-exports, which would hide the tree that an item comes from.
-    let shared = ["paths", "git", "keys", "Error", "Result", "built_in"];
-    check_layers(
-        "keyhost",
-        "",
-        &["error", "keys", "kms", "opentofu"],
-        &shared,
-    );
+fn git_is_run_without_any_knowledge_of_keys() {
+    check_layers("keys", &["paths"], &[]);
+    check_layers("keys", &["git"], &["paths", "team/file/HEADER"]);
 }
 
 #[test]
-fn each_module_of_opentofu_uses_only_those_before_it() {
+fn each_module_of_the_tofu_crate_uses_only_those_before_it() {
     let layers = [
         "state_resolution",
         "defaults",
@@ -37,13 +27,10 @@ fn each_module_of_opentofu_uses_only_those_before_it() {
         "rekey",
         "team_commands",
         "fuzzing",
-        "public",
     ];
-    assert_eq!(
-        children(&root("keyhost").join("opentofu")),
-        layers.map(String::from).into()
-    );
-    check_layers("keyhost", "opentofu", &layers, &[]);
+    assert_eq!(children(&root("tofu")), layers.map(String::from).into());
+    // Rule 3 may need to read the state. It starts another `tofu` for that, which needs a server.
+    check_layers("tofu", &layers, &["server/Server"]);
 }
 
 #[test]
@@ -60,7 +47,7 @@ fn each_module_of_the_config_crate_uses_only_those_before_it() {
         "config",
     ];
     assert_eq!(children(&root("config")), layers.map(String::from).into());
-    check_layers("config", "", &layers, &[]);
+    check_layers("config", &layers, &[]);
 }
 
 #[test]
@@ -98,7 +85,7 @@ fn each_module_of_the_compliance_crate_uses_only_those_before_it() {
         children(&root("../compliance")),
         layers.map(String::from).into()
     );
-    check_layers("../compliance", "", &layers, &[]);
+    check_layers("../compliance", &layers, &[]);
 }
 
 #[test]
@@ -131,7 +118,7 @@ fn each_module_of_the_program_uses_only_those_before_it() {
     ];
     assert_eq!(children(&root("cli")), layers.map(String::from).into());
     // `contract` has paths into the guest SDK's `bindings`, in the code that it generates.
-    check_layers("cli", "", &layers, &["bindings"]);
+    check_layers("cli", &layers, &["bindings"]);
 }
 
 #[test]
@@ -144,23 +131,21 @@ fn relative_and_grouped_paths_are_resolved() {
     );
 }
 
-/// Checks the children of `parent` in the crate `host/NAME`. Every layer may use `shared`.
-fn check_layers(name: &str, parent: &str, layers: &[&str], shared: &[&str]) {
+/// Checks the modules of the crate `host/NAME`. Every layer may use `shared`.
+fn check_layers(name: &str, layers: &[&str], shared: &[&str]) {
     let root = root(name);
     let mut found = Vec::new();
 
     for (position, layer) in layers.iter().enumerate() {
         let allowed = [&layers[..=position], shared].concat();
-        let mut modules = vec![Path::new(parent).join(layer)];
+        let mut modules = vec![PathBuf::from(layer)];
         while let Some(module) = modules.pop() {
             let directory = root.join(&module);
             modules.extend(children(&directory).iter().map(|child| module.join(child)));
 
             let text = fs::read_to_string(directory.with_extension("rs")).expect("readable");
             for path in paths(&text, &module) {
-                if let Ok(below) = path.strip_prefix(parent)
-                    && !allowed.iter().any(|layer| below.starts_with(layer))
-                {
+                if !allowed.iter().any(|layer| path.starts_with(layer)) {
                     found.push(format!("{} uses {}", module.display(), path.display()));
                 }
             }

@@ -22,10 +22,10 @@ const INDENTING: [&str; 19] = [
     "host/cli/src/commands/team/setup.rs",
     "host/config/src/edit/encryption_editor.rs",
     "host/fuzz/src/lib.rs",
-    "host/keyhost/src/opentofu/safeguards/guard/unguarded.rs",
-    "host/keyhost/src/opentofu/rules/listed_states.rs",
-    "host/keyhost/src/opentofu/team_commands/setup.rs",
     "host/test-support/src/paths.rs",
+    "host/tofu/src/rules/listed_states.rs",
+    "host/tofu/src/safeguards/guard/unguarded.rs",
+    "host/tofu/src/team_commands/setup.rs",
 ];
 
 /// The source files below a directory, apart from tests.
@@ -94,6 +94,7 @@ fn no_error_spells_out_a_cause() {
 fn advice_has_no_command_as_text() {
     let found = files_with(|line| {
         let commands = [
+            "add",
             "doctor",
             "init`",
             "pin",

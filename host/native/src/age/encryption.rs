@@ -5,12 +5,11 @@ use std::io::Write;
 use std::slice;
 use std::sync::Arc;
 
-use keyhost_secrets::message::message;
-
 use age::armor::{ArmoredWriter, Format};
 use age::cli_common::{StdinGuard, UiCallbacks, read_recipients};
 use age::{EncryptError, Encryptor, plugin};
 use age_core::format::{FileKey, Stanza};
+use keyhost_secrets::message::message;
 
 use super::plugin::PluginCallbacks;
 use super::public_key::{MISTYPED_AGE_KEY, PublicKey};

@@ -218,7 +218,6 @@ impl PrivateKeys {
     ///
     /// # Errors
     /// If no key matches, but one that could not be tried might.
-    #[doc(hidden)]
     pub fn any_fits(&self, files: &[&[u8]], prompter: &Arc<dyn Prompter>) -> Result<bool> {
         let files = Files::parse(files)?;
         let may_have_matched = Cell::new(false);

@@ -91,7 +91,6 @@ impl WrappedKey {
 
     /// The number of [recipients](Self::recipients) that are members of a team key. They come
     /// first in that list.
-    #[doc(hidden)]
     pub fn members(&self) -> usize {
         self.members.unwrap_or(0)
     }

@@ -4,7 +4,6 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use keyhost_secrets::message::{Explain, message};
-
 use tokio::runtime::{Builder, Runtime};
 
 use crate::provider::{Error, Result};

@@ -26,7 +26,6 @@ pub fn precompile(cache: &Cache, request: &Request<'_>) -> Result<PathBuf, Refus
 }
 
 /// Compiles a component into the cache, unless it is there already.
-#[doc(hidden)]
 pub fn ensure_cached(
     engine: &Engine,
     cache: &Cache,

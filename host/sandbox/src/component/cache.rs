@@ -66,14 +66,6 @@ impl Cache {
         }
     }
 
-    /// Calls `announce` with a component's name once its compilation has run for a second.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn announcing(mut self, announce: impl Fn(&str) + Send + Sync + 'static) -> Self {
-        self.announce = Some(Box::new(announce));
-        self
-    }
-
     /// Compiles a component without using the cache.
     pub(super) fn compile_anew(&self, name: &str, wasm: &[u8]) -> wasmtime::Result<Vec<u8>> {
         self.announce_if_slow(name, || compile(wasm))
@@ -196,6 +188,13 @@ impl Cache {
             component,
         })
     }
+}
+
+/// Calls `announce` with a component's name once its compilation has run for a second.
+#[must_use]
+pub fn announcing(mut cache: Cache, announce: impl Fn(&str) + Send + Sync + 'static) -> Cache {
+    cache.announce = Some(Box::new(announce));
+    cache
 }
 
 /// Reads a verified entry, without its footer.

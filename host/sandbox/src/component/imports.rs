@@ -4,6 +4,7 @@ use keyhost_policy::grants::Grants;
 use keyhost_policy::kind::{CONTRACT, PluginKind};
 use keyhost_policy::kms;
 use keyhost_secrets::message::{Explain, Message, message};
+use serde::{Deserialize, Serialize};
 use wasmparser::{BinaryReaderError, ComponentExternName, Encoding, Parser, Payload};
 
 use crate::wasi;
@@ -111,16 +112,10 @@ impl Interface {
         export.is_some() && !derives_keys
     }
 
-    /// Whether the component provides keys through the `kms-provider-v2` interface.
-    #[doc(hidden)]
-    pub fn is_kms_v2(&self) -> bool {
-        self.is_kms() && self.export(kms::EXPORT_V2).is_some()
-    }
-
     /// The interface and functions that make this component a plugin of `kind`.
     pub(super) fn contract(&self, kind: PluginKind) -> (String, &'static [&'static str]) {
         match kind {
-            PluginKind::KeyProvider if self.is_kms_v2() => (
+            PluginKind::KeyProvider if is_kms_v2(self) => (
                 kms::EXPORT_V2.to_owned(),
                 &[
                     "authentication-schemes",
@@ -276,6 +271,11 @@ impl Interface {
     }
 }
 
+/// Whether the component provides keys through the `kms-provider-v2` interface.
+pub fn is_kms_v2(interface: &Interface) -> bool {
+    interface.is_kms() && interface.export(kms::EXPORT_V2).is_some()
+}
+
 fn add(names: &mut Vec<String>, name: ComponentExternName<'_>) -> Result<(), InterfaceError> {
     if names.len() == MAXIMUM_NAMES {
         let reason = format!("it imports or exports more than {MAXIMUM_NAMES} names");
@@ -354,7 +354,7 @@ impl Grant {
 }
 
 /// Why a file is not a usable plugin. The message is worded to follow the file's name.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 #[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum InterfaceError {

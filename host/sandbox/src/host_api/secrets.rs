@@ -1,6 +1,7 @@
 //! The interface `secrets`, for components that are granted it.
 
 use keyhost_policy::limits::Limit;
+use keyhost_secrets::crypto::kdf::{shortfall, stretches};
 use keyhost_secrets::secret::Secret;
 use wasmtime::component::Resource;
 use wasmtime::format_err;
@@ -80,7 +81,7 @@ fn stretched_length(recipe: &Recipe, key: Key) -> Option<usize> {
     for operation in &recipe.operations[..=key.index()] {
         lengths.push(match operation {
             Operation::Derive { input, kdf, .. } => {
-                let is_strong = kdf.algorithm.stretches() && kdf.algorithm.shortfall().is_none();
+                let is_strong = stretches(&kdf.algorithm) && shortfall(&kdf.algorithm).is_none();
                 (is_strong || lengths[input.index()].is_some()).then_some(kdf.length as usize)
             }
             Operation::Xor(a, b) => lengths[a.index()].or(lengths[b.index()]),

@@ -16,15 +16,15 @@ use keyhost_secrets::shown_text;
 
 use super::error::RequestError;
 use super::{MAXIMUM_BODY, proxy};
-use crate::observer::Observer;
+use crate::observer::Instrument;
 use crate::sandbox::{Connectivity, Sandbox};
 
 /// The destination of all requests of one call.
 pub(super) enum Transport {
     /// Requests fail as if the server were unreachable. Only the observer sees them.
-    Withheld(Option<Arc<dyn Observer>>),
+    Withheld(Option<Arc<dyn Instrument>>),
     /// The observer responds in place of a server.
-    Simulated(Arc<dyn Observer>),
+    Simulated(Arc<dyn Instrument>),
     /// Requests are sent, if their host is granted.
     Real { granted: Vec<String> },
 }
@@ -75,7 +75,7 @@ impl Transport {
 }
 
 /// Shows a request to the observer, and returns the error that it fails with.
-fn withhold(request: &Request<Vec<u8>>, observer: Option<&dyn Observer>) -> RequestError {
+fn withhold(request: &Request<Vec<u8>>, observer: Option<&dyn Instrument>) -> RequestError {
     if let Some(observer) = observer {
         let headers: Vec<_> = request
             .headers()

@@ -26,7 +26,7 @@ use crate::component::cache::Cache;
 use crate::component::{self, Contents, Refused, Request};
 use crate::engine::{Engine, outside_tokio};
 use crate::fault::Fault;
-use crate::observer::Observer;
+use crate::observer::{Instrument, Observer};
 use crate::recipe::{Key, Operation, Recipe, RevealKey};
 use crate::sandbox::{Connectivity, Sandbox};
 
@@ -184,20 +184,8 @@ impl Component {
     /// Reports the component's secrets and HTTP responses to `observer`, in every call except
     /// those that declare its attributes, such as [`Component::describe`].
     #[must_use]
-    pub fn with_observer(mut self, observer: Arc<dyn Observer>) -> Self {
-        self.sandbox.observer = Some(observer);
-        self
-    }
-
-    /// Sends none of the component's HTTP requests: each goes to the observer, and then fails. Its
-    /// clocks and randomness become deterministic, so that its requests can be compared.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn offline(mut self) -> Self {
-        if self.sandbox.connectivity == Connectivity::Online {
-            self.sandbox.connectivity = Connectivity::Offline;
-        }
-        self
+    pub fn with_observer(self, observer: Arc<dyn Observer>) -> Self {
+        instrumented(self, Arc::new(observer))
     }
 
     /// Gives the component a storage bucket.
@@ -252,4 +240,21 @@ impl Component {
             })
         })
     }
+}
+
+/// Like [`Component::with_observer`], for an instrument.
+#[must_use]
+pub fn instrumented(mut component: Component, instrument: Arc<dyn Instrument>) -> Component {
+    component.sandbox.observer = Some(instrument);
+    component
+}
+
+/// Sends none of the component's HTTP requests: each goes to the observer, and then fails. Its
+/// clocks and randomness become deterministic, so that its requests can be compared.
+#[must_use]
+pub fn take_offline(mut component: Component) -> Component {
+    if component.sandbox.connectivity == Connectivity::Online {
+        component.sandbox.connectivity = Connectivity::Offline;
+    }
+    component
 }

@@ -140,7 +140,6 @@ fn parse_values(json: &str, state: &mut State) -> wasmtime::Result<Map<String, V
 }
 
 /// The part of a lease's private state that the component returned.
-#[doc(hidden)]
 pub fn own_state(private: &str) -> &str {
     let (_, own) = split_private(private);
     own

@@ -14,14 +14,15 @@ use sha2::{Sha256, Sha512};
 use zeroize::Zeroize;
 
 use super::{CryptoError, HashFunction, pbkdf2};
-use crate::message::Message;
+use crate::message::{Explain, Message};
 use crate::secret::Secret;
 use crate::{memory, threads};
 use budget::Budget;
 
-pub use algorithm::Algorithm;
-#[doc(hidden)]
-pub use algorithm::{MINIMUM_ITERATIONS, Shortfall};
+pub use algorithm::{
+    Algorithm, MINIMUM_ITERATIONS, Shortfall, algorithm_costs, algorithm_name, describe_algorithm,
+    hash_function_of, info_of, iterations_tied_to_salt, rounded_shortfall, shortfall, stretches,
+};
 pub use budget::BudgetError;
 
 /// Everything about a derivation except its secret input.
@@ -108,7 +109,7 @@ impl Kdf {
 
     /// The size of the variable-length parameters, in bytes.
     pub fn size(&self) -> usize {
-        self.salt.len() + self.algorithm.info().map_or(0, <[u8]>::len)
+        self.salt.len() + info_of(&self.algorithm).map_or(0, <[u8]>::len)
     }
 
     /// Derives the key. Argon2id first waits until its memory fits the budget.
@@ -172,7 +173,7 @@ fn derive_argon2id(
 ) -> Result<(), CryptoError> {
     let _reservation = Budget::global()
         .and_then(|budget| budget.reserve(params.m_cost()))
-        .map_err(invalid)?;
+        .map_err(|error| CryptoError::InvalidParameter(error.explain()))?;
 
     let count = params.block_count();
     let lanes = params.p_cost() as usize;

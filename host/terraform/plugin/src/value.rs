@@ -16,7 +16,6 @@ use crate::resources::{Attribute, AttributeType, Role};
 
 /// For fuzzing. Decodes a configuration from a client message and encodes a result for it. Returns
 /// whether both steps succeeded.
-#[doc(hidden)]
 pub fn read_message(message: &[u8], attributes: &[Attribute]) -> bool {
     use prost::Message;
 

@@ -17,6 +17,7 @@
 use std::iter;
 
 use keyhost_policy::descriptor::Attribute;
+use keyhost_secrets::crypto::kdf::{algorithm_costs, hash_function_of};
 use serde_json::Value;
 
 use super::edit::{EXPECTED, Edit, NextKey, UNREADABLE, differs_in_parameters};
@@ -246,12 +247,12 @@ fn parameters(recipe: &Recipe) -> Vec<String> {
     let mut all = vec![outline.length.to_string(), (8 * outline.length).to_string()];
     for kdf in &outline.derivations {
         let algorithm = &kdf.algorithm;
-        all.extend(algorithm.costs().iter().map(|(_, cost)| cost.to_string()));
         all.extend(
-            algorithm
-                .hash_function()
-                .map(|hash| hash.name().to_lowercase()),
+            algorithm_costs(algorithm)
+                .iter()
+                .map(|(_, cost)| cost.to_string()),
         );
+        all.extend(hash_function_of(algorithm).map(|hash| hash.name().to_lowercase()));
     }
     all
 }

@@ -6,7 +6,8 @@ use std::{mem, slice};
 use anyhow::bail;
 use keyhost_compliance::Pinned;
 use keyhost_config::Config;
-use keyhost_config::components::{ComponentConfig, Listing};
+use keyhost_config::components::{ComponentConfig, Listing, require_approval};
+use keyhost_config::query::file_path;
 use keyhost_policy::descriptor::is_name;
 use keyhost_sandbox::component::Refused;
 use keyhost_secrets::message::{advice, command, message};
@@ -57,7 +58,7 @@ impl Operands {
         let listing = read_listing(global, &resolved.searched)?;
         resolved.configurations = listing.files().to_vec();
         let listed = listing.into_configs().map_err(print_errors)?;
-        require_approval(&listed)?;
+        require_approvals(&listed)?;
         resolved.blocks.extend(listed);
         Ok(resolved)
     }
@@ -82,7 +83,7 @@ impl Operands {
 
         let has_config = global.named_config().is_some() || global.config_path().exists();
         let config = has_config.then(|| global.load_config()).transpose()?;
-        let file = match config.as_ref().and_then(Config::file) {
+        let file = match config.as_ref().and_then(file_path) {
             Some(file) => file.to_owned(),
             None => global.config_path(),
         };
@@ -206,10 +207,10 @@ impl Operands {
 
 /// Testing a directory or configuration is a repository's CI check, so each of its blocks must be
 /// approved. Testing a type or a file is the review that comes before an approval.
-fn require_approval(blocks: &[(PathBuf, ComponentConfig)]) -> anyhow::Result<()> {
+fn require_approvals(blocks: &[(PathBuf, ComponentConfig)]) -> anyhow::Result<()> {
     let mut errors = Vec::new();
     for (file, component) in blocks {
-        if let Err(refusal) = component.require_approval() {
+        if let Err(refusal) = require_approval(component) {
             let message = message!("{}: ", files::shown(file), then = refusal);
             let error = refused_component(message);
             stderr::error(&error);

@@ -16,17 +16,22 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use keyhost::agent::{Agent, Session};
-use keyhost::team::Selector;
-use keyhost::tofu::{self, Access, Invocation, Migration, Mode, OtherMethod, check_unprotected};
-use keyhost::unit;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
+use keyhost_config::query::read_ahead;
 use keyhost_config::source::ConfigError;
 use keyhost_config::target::TargetName;
+use keyhost_keys::migration::{Migration, OtherMethod};
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::{command, message};
 use keyhost_secrets::threads::side_by_side;
+use keyhost_tofu as tofu;
+use keyhost_tofu::team_commands::Selector;
+use keyhost_tofu::{
+    Access, Agent, Invocation, Mode, Session, check_hidden_variables, check_unprotected,
+    command_session, only_manages_workspaces, releasing_terminal, render_probe, reporting_after,
+    unit, unlock_command,
+};
 use zeroize::Zeroizing;
 
 use crate::cli::{Exec, Global};
@@ -83,12 +88,13 @@ impl Setup {
         let keeps_environment = command.keep_env || migration.uses_module_method();
 
         let load = |inputs: Inputs| {
-            let options = global
-                .agent_options_with(&invocation.directory, inputs)
-                .map_err(unwrap_config_error)?
-                .shares_environment(keeps_environment)
-                .reports_after(&invocation)
-                .releases_terminal();
+            let options = releasing_terminal(reporting_after(
+                global
+                    .agent_options_with(&invocation.directory, inputs)
+                    .map_err(unwrap_config_error)?
+                    .shares_environment(keeps_environment),
+                &invocation,
+            ));
             anyhow::Ok(Agent::new(options)?)
         };
         let mut agent = load(inputs.clone())?;
@@ -103,7 +109,7 @@ impl Setup {
 
         // If variables or the workspace choose the team key file, suggested `keyhost team` commands
         // must select the same one.
-        let module = invocation.session(&agent)?;
+        let module = command_session(&invocation, &agent)?;
         if let Some(key) = Selector::of_states(&agent, &module).filter(|key| key.varies) {
             advice::select_team_key(&key);
         }
@@ -115,7 +121,7 @@ impl Setup {
         // requests a new key, but a `tofu` that encrypts nothing requests none. The check assumes
         // that `tofu` gets no such variable, which need not hold with `--env`.
         if invocation.is_tofu() && !encrypts_new_data(&module) && command.env.is_empty() {
-            invocation.check_hidden(&agent)?;
+            check_hidden_variables(&invocation, &agent)?;
         }
 
         if let Migration::From(method) = &mut migration
@@ -146,7 +152,7 @@ impl Setup {
             return Ok(());
         }
 
-        self.module.config().read_ahead()?;
+        read_ahead(self.module.config())?;
         self.agent.prefetch(&self.invocation);
 
         // Confirming reads each secret from its source again: one that changes between reads would
@@ -155,7 +161,7 @@ impl Setup {
             || self.module.providers().confirm(),
             || {
                 if self.expects_tofu(command) {
-                    self.invocation.unlock(&self.agent)
+                    unlock_command(&self.invocation, &self.agent)
                 } else {
                     Ok(())
                 }
@@ -168,7 +174,7 @@ impl Setup {
         };
 
         // A command that writes no state can run with settings that need no such key.
-        if mode == Mode::ReadOnly || self.invocation.only_manages_workspaces(&self.agent) {
+        if mode == Mode::ReadOnly || only_manages_workspaces(&self.invocation, &self.agent) {
             self.tf_encryption = self.render(global, command, Access::ReadOnly)?;
             return Ok(());
         }
@@ -207,7 +213,7 @@ impl Setup {
         // a `TF_ENCRYPTION` that provides no key, but lets the agent refuse such a module. There is
         // none if it is certain that no configuration in the repository encrypts.
         if self.invocation.mode == Mode::Wrapper {
-            let probe = global.tofu_encryption()?.probe(&self.agent)?;
+            let probe = render_probe(&global.tofu_encryption()?, &self.agent)?;
             return Ok(probe.map(TfEncryption::Settings));
         }
 

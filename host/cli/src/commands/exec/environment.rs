@@ -5,10 +5,10 @@ use std::fs::File;
 use std::process::Command;
 
 use anyhow::{Context, ensure};
-use keyhost::agent::set_leased;
-use keyhost::ephemeral::EphemeralResource;
-use keyhost::ephemeral::lease::OpenResource;
+use keyhost_keys::ephemeral::EphemeralResource;
+use keyhost_keys::ephemeral::lease::OpenResource;
 use keyhost_secrets::message::message;
+use keyhost_tofu::set_leased;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use zeroize::Zeroizing;

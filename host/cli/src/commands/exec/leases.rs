@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::sync::mpsc::{Receiver, Sender};
 use std::time::{Duration, Instant};
 
-use keyhost::clock::WallClock;
-use keyhost::ephemeral::leases::Leases;
 use keyhost_config::Config;
+use keyhost_keys::clock::WallClock;
+use keyhost_keys::ephemeral::leases::Leases;
 use keyhost_secrets::message::{Explain, message};
 use serde_json::{Map, Value};
 
@@ -116,7 +116,7 @@ impl<'a> LeaseManager<'a> {
                 && self.expired.insert((lease.address.clone(), end))
             {
                 let user = lease.address.clone();
-                stderr::warning(&keyhost::Error::Ended { user }.explain());
+                stderr::warning(&keyhost_keys::error::Error::Ended { user }.explain());
             }
         }
     }

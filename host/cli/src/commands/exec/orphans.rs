@@ -8,8 +8,8 @@ use std::env;
 use std::process::{self, Command};
 use std::time::UNIX_EPOCH;
 
-use keyhost::tofu::{Invocation, Mode};
 use keyhost_secrets::process_table;
+use keyhost_tofu::{Invocation, Mode};
 use rustix::process::Pid;
 
 /// Holds the mark of each enclosing `exec` that has leases.

@@ -1,22 +1,22 @@
 //! The lease supervisor: a separate process that opens, renews and closes leases. It exits when its
 //! parent closes its standard input or exits.
 
-use std::env;
 use std::io::{self, BufRead, BufReader, ErrorKind, Write};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{self, Child, ChildStdout, Command, Stdio};
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
-use std::thread;
 use std::time::Duration;
+use std::{env, thread};
 
 use anyhow::{Context, anyhow};
-use keyhost::clock::WallClock;
-use keyhost::ephemeral::EphemeralResources;
-use keyhost::ephemeral::lease::{CLOSE_SECONDS, close_timeout};
-use keyhost::ephemeral::leases::Leases;
 use keyhost_config::Config;
+use keyhost_config::query::storage_error;
 use keyhost_config::reference::Address;
+use keyhost_keys::clock::WallClock;
+use keyhost_keys::ephemeral::EphemeralResources;
+use keyhost_keys::ephemeral::lease::{CLOSE_SECONDS, close_timeout};
+use keyhost_keys::ephemeral::leases::Leases;
 use keyhost_sandbox::plugins::ephemeral_resource::Lease;
 use keyhost_secrets::message::Explain;
 use keyhost_storage::NowhereStorage;
@@ -224,7 +224,7 @@ pub(super) fn resources<'a>(
     global: &Global,
     config: &'a Config,
 ) -> anyhow::Result<EphemeralResources<'a>> {
-    let storage = match config.storage_error() {
+    let storage = match storage_error(config) {
         Some(_) => Arc::new(NowhereStorage),
         None => global.storage(config)?,
     };
@@ -251,9 +251,9 @@ fn watch_parent(timeout: Receiver<Duration>) -> anyhow::Result<Receiver<()>> {
     Ok(shutdown)
 }
 
-fn report(error: &keyhost::Error) {
+fn report(error: &keyhost_keys::error::Error) {
     // The parent reports expired leases, so that they are reported even if this process hangs.
-    if !matches!(error, keyhost::Error::Ended { .. }) {
+    if !matches!(error, keyhost_keys::error::Error::Ended { .. }) {
         stderr::warning(&error.explain());
     }
 }

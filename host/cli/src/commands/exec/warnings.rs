@@ -7,9 +7,10 @@
 
 use std::path::Path;
 
-use keyhost::team::Selector;
-use keyhost::tofu::Migration;
-use keyhost::tofu::diagnosis::{self, Finding};
+use keyhost_keys::migration::Migration;
+use keyhost_tofu::diagnosis::Finding;
+use keyhost_tofu::team_commands::Selector;
+use keyhost_tofu::{diagnosis, warn_about_config, warn_about_search};
 
 use super::encryption::Setup;
 use crate::cli::Exec;
@@ -18,8 +19,8 @@ use crate::{advice, stderr};
 /// Warns about the configuration and the module. The agent shows each of its warnings only once.
 pub(super) fn warn_before(command: &Exec, setup: &Setup) {
     let config = setup.module.config();
-    setup.agent.warn_about_config(config);
-    setup.agent.warn_about_search();
+    warn_about_config(&setup.agent, config);
+    warn_about_search(&setup.agent);
 
     if !setup.expects_tofu(command) {
         return;
@@ -57,7 +58,7 @@ pub(super) fn warn_after(setup: &Setup, exit_code: u8) {
 
     warn_about_findings(setup, findings);
     // The checks since `warn_before` may have searched the repository too, and missed directories.
-    setup.agent.warn_about_search();
+    warn_about_search(&setup.agent);
     report_failed_requests(setup, succeeded);
 }
 

@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 
 use anyhow::{Context, ensure};
-use keyhost::unit::is_listed_by_git;
+use keyhost_keys::git::is_listed_by_git;
 use keyhost_secrets::file;
 use keyhost_secrets::message::message;
 

@@ -10,16 +10,16 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use keyhost::tofu::guard::{self, Coverage, Unguarded};
-use keyhost::unit;
-use keyhost::unit::is_git_unavailable;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::module::guard_files;
 use keyhost_config::outline::{Outline, OwnMethod};
 use keyhost_config::paths::canonical;
 use keyhost_config::target::TargetName;
 use keyhost_config::terragrunt::encryption_method;
+use keyhost_keys::git::is_git_unavailable;
 use keyhost_secrets::message::{Advice, Message, advice, command, message};
+use keyhost_tofu::guard::{Coverage, Unguarded};
+use keyhost_tofu::{guard, unit};
 
 use super::{gitignore, own_config};
 use crate::cli::{Global, Guards};

@@ -2,9 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use keyhost::tofu::Migration;
 use keyhost_config::lookup::relative;
+use keyhost_keys::migration::Migration;
 use keyhost_secrets::message::Advice;
+use keyhost_tofu::inventory::list_known_states;
 
 use super::gitignore::report_ignored;
 use crate::cli::Global;
@@ -13,7 +14,7 @@ use crate::{files, modules, stderr};
 /// Lists the known locations of the modules in and below `directory`. Adds that to `report`.
 pub(crate) fn update(global: &Global, directory: &Path, report: &mut Advice) -> anyhow::Result<()> {
     let mut inventory = modules::inventory(global, global.tofu_encryption()?, Migration::None)?;
-    let known = inventory.list_known_states(directory)?;
+    let known = list_known_states(&mut inventory, directory)?;
 
     for list in known.changed.iter().map(|path| written(path)) {
         // A new key file comes with its list.

@@ -6,13 +6,14 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow, bail, ensure};
-use keyhost::defaults;
-use keyhost::unit::{is_listed_by_git, nested_configs};
 use keyhost_config::paths::canonical;
+use keyhost_keys::git::is_listed_by_git;
 use keyhost_secrets::crypto::random;
 use keyhost_secrets::message::{command, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::{env_path, file};
+use keyhost_tofu::defaults;
+use keyhost_tofu::unit::nested_configs;
 use zeroize::Zeroizing;
 
 use super::gitignore;

@@ -8,10 +8,10 @@
 
 use std::path::{Path, PathBuf};
 
-use keyhost::defaults;
 use keyhost_config::lookup::relative;
 use keyhost_config::paths::canonical;
 use keyhost_secrets::message::{Message, message};
+use keyhost_tofu::defaults;
 
 use crate::files;
 

@@ -9,9 +9,9 @@ mod upgrade;
 use std::path::Path;
 
 use anyhow::{Context, ensure};
-use keyhost::key_provider::kms::Upgrade;
 use keyhost_config::components::{ComponentConfig, ComponentSource, Signer, store_directory};
 use keyhost_config::lookup;
+use keyhost_keys::kms::Upgrade;
 use keyhost_oci::{Artifact, Credentials, ErrorKind, GrantPlan, Policy, Reference, Store};
 use keyhost_policy::limits::Limit;
 use keyhost_secrets::message::{advice, command, message};

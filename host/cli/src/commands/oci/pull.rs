@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use keyhost::unit;
 use keyhost_config::Config;
 use keyhost_config::components::{ComponentConfig, store_directory};
 use keyhost_config::source::ConfigError;
@@ -10,6 +9,7 @@ use keyhost_oci::{Credentials, ErrorKind, Policy, Store};
 use keyhost_policy::limits::Limit;
 use keyhost_secrets::message::{Explain, command, message};
 use keyhost_secrets::shown_text;
+use keyhost_tofu::unit;
 
 use super::download_bar;
 use crate::cli::Global;

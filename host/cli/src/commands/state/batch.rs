@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use keyhost::envelope::Contents;
-use keyhost::file::parallelism;
 use keyhost_config::Config;
+use keyhost_keys::envelope::Contents;
+use keyhost_keys::file::parallelism;
 use keyhost_secrets::threads::cores;
 use serde_json::{Value, json};
 use zeroize::Zeroizing;

@@ -1,9 +1,9 @@
 use std::path::Path;
 
 use anyhow::Context;
-use keyhost::envelope::{Contents, VERSION};
-use keyhost::readers::Recipient;
-use keyhost::state::inspection::{Inspection, Parameters};
+use keyhost_keys::envelope::{Contents, VERSION};
+use keyhost_keys::readers::Recipient;
+use keyhost_keys::state::inspection::{Inspection, Parameters};
 use keyhost_secrets::shown_text::{self, sanitize};
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -6,15 +6,15 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
-use keyhost::envelope::Kind;
-use keyhost::file::LockedFile;
-use keyhost::key_provider::metadata::StoredMetadata;
-use keyhost::readers::Readers;
-use keyhost::state::Sealed;
-use keyhost::tofu::check_state_file;
-use keyhost::unit::StatePaths;
 use keyhost_config::Config;
+use keyhost_keys::envelope::Kind;
+use keyhost_keys::file::LockedFile;
+use keyhost_keys::key_provider::metadata::StoredMetadata;
+use keyhost_keys::readers::{Readers, confirm_readers};
+use keyhost_keys::state::Sealed;
 use keyhost_secrets::message::message;
+use keyhost_tofu::check_state_file;
+use keyhost_tofu::unit::StatePaths;
 
 use super::Targets;
 use super::batch::{Batch, Bytes, with_bytes};
@@ -83,7 +83,7 @@ pub(super) fn run(
             {
                 if let Some(old) = &outcome.readers {
                     let new = Readers::of_envelope(envelope);
-                    targets.providers.confirm_readers(old, &new)?;
+                    confirm_readers(&targets.providers, old, &new)?;
                 }
                 check_encryption(&targets, path, written, envelope.kind())?;
             }
@@ -112,7 +112,7 @@ fn check_key(
     file: &Path,
     sealed: &Sealed,
     outcome: &Outcome,
-) -> keyhost::Result<()> {
+) -> keyhost_keys::error::Result<()> {
     // A named configuration applies to every file.
     let is_named = global.named_config().is_some();
     if !is_named {

@@ -12,12 +12,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use anyhow::bail;
-use keyhost::team::{Exposures, recovery_advice};
-use keyhost::tofu;
-use keyhost::tofu::diagnosis::Finding;
-use keyhost::tofu::guard::Unguarded;
-use keyhost::tofu::leftovers::Leftovers;
 use keyhost_secrets::message::{Advice, Message, advice, command, message};
+use keyhost_tofu as tofu;
+use keyhost_tofu::diagnosis::Finding;
+use keyhost_tofu::guard::Unguarded;
+use keyhost_tofu::leftovers::Leftovers;
+use keyhost_tofu::team_commands::{Exposures, recovery_advice};
+use keyhost_tofu::{is_only_undecryptable, is_retired, needs_rekey};
 
 use crate::advice::{self, CommandContext};
 use crate::cli::{Global, Status};
@@ -69,8 +70,9 @@ impl Findings {
     ) {
         self.modules.push(place.directory.to_owned());
         self.has_state |= status.exists;
-        self.unguarded.extend(status.unguarded.clone());
-        self.other_problems.extend(status.list_problem.clone());
+        self.unguarded.extend(status.details.unguarded.clone());
+        self.other_problems
+            .extend(status.details.list_problem.clone());
         if let Some(team) = &status.team {
             self.key_versions.add(&team.member_versions, advice);
             if !team.accepted.is_empty() {
@@ -79,16 +81,16 @@ impl Findings {
                     .or_insert_with(|| advice.clone());
             }
         }
-        if status.fallback_problems > 0 && !status.has_configured_team {
+        if status.details.fallback_problems > 0 && !status.details.has_configured_team {
             self.has_stale_block = true;
-        } else if status.fallback_problems > 0 {
+        } else if status.details.fallback_problems > 0 {
             let retire = advice.command(&command!("team retire"));
             self.with_forgeable_fallback.insert(retire, advice.clone());
         }
 
-        if status.outdated_generation.is_some() {
+        if status.details.outdated_generation.is_some() {
             self.without_current_generation += 1;
-        } else if status.needs_rekey() {
+        } else if needs_rekey(status) {
             self.outdated.add(place, status);
         }
     }
@@ -292,12 +294,13 @@ impl OutdatedStates {
         self.count += 1;
         self.has_unencrypted |= !status.encrypted;
         if self.instead_of_rekey.is_none() {
-            self.instead_of_rekey.clone_from(&status.instead_of_rekey);
+            self.instead_of_rekey
+                .clone_from(&status.details.instead_of_rekey);
         }
 
-        if status.is_retired() {
+        if is_retired(status) {
             self.retired.push(recovery_advice(place.directory));
-        } else if status.is_only_undecryptable() {
+        } else if is_only_undecryptable(status) {
             self.undecryptable += 1;
         }
     }

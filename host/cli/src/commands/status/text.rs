@@ -8,12 +8,13 @@
 use std::io;
 use std::path::PathBuf;
 
-use keyhost::TeamError;
-use keyhost::team::{Access, AccessReport, Retirement, Selector, Step};
-use keyhost::tofu::Status;
 use keyhost_config::lookup::relative;
+use keyhost_keys::readers::reader_roles;
+use keyhost_keys::team::error::TeamError;
 use keyhost_secrets::message::{Explain, Message, command, shell_word};
 use keyhost_secrets::shown_text;
+use keyhost_tofu::team_commands::{Access, AccessReport, Retirement, Selector, Step};
+use keyhost_tofu::{Status, is_only_undecryptable, is_retired};
 
 use crate::advice::{self, CommandContext};
 use crate::cli::{self, Global};
@@ -113,7 +114,7 @@ pub(super) fn drop_retired_advice(status: &mut Status) {
     let Some(team) = &status.team else {
         return;
     };
-    if !status.is_retired() {
+    if !is_retired(status) {
         return;
     }
 
@@ -144,14 +145,14 @@ fn heading(place: &Place<'_>, status: &Status, is_drill: bool) -> String {
     let verdict = if is_drill {
         if matches {
             "the recovery identity decrypts it"
-        } else if status.outdated_generation.is_some() {
+        } else if status.details.outdated_generation.is_some() {
             "the recovery identity decrypts it, but it does not match the key file"
         } else {
             "the recovery identity does not decrypt it"
         }
     } else if matches {
         "matches the configuration"
-    } else if status.is_only_undecryptable() {
+    } else if is_only_undecryptable(status) {
         "could not be decrypted"
     } else {
         "does not match the configuration"
@@ -177,13 +178,14 @@ fn key_rows(status: &Status) -> String {
         // The metadata of a KMS provider may name the version of its key. If it has a ciphertext
         // but no version, the row says so. Other providers have no versions.
         let version = status.key_versions.get(provider);
-        let mut value = if version.is_some() || status.unrecorded_versions.contains(provider) {
-            with_version(provider, version)
-        } else {
-            provider.clone()
-        };
+        let mut value =
+            if version.is_some() || status.details.unrecorded_versions.contains(provider) {
+                with_version(provider, version)
+            } else {
+                provider.clone()
+            };
         // keyhost cannot tell whether the block still names the master key that the state needs.
-        if status.uncompared_keys.contains(provider) {
+        if status.details.uncompared_keys.contains(provider) {
             value += ", master key not compared";
         }
         row("provider", &value);
@@ -215,7 +217,7 @@ fn key_rows(status: &Status) -> String {
         );
     }
 
-    for (role, reader) in status.readers.roles() {
+    for (role, reader) in reader_roles(&status.readers) {
         row(role, &reader.to_string());
     }
     for recipient in &status.readers.recovery {

@@ -5,9 +5,10 @@
 
 use std::path::{Path, PathBuf};
 
-use keyhost::team::{MAXIMUM_SIZE, NewMember, Who};
 use keyhost_config::reference::Address;
+use keyhost_keys::team::file::MAXIMUM_SIZE;
 use keyhost_policy::kind::PluginKind;
+use keyhost_tofu::team_commands::{NewMember, Who};
 
 use crate::cli::team::TeamAdd;
 use crate::error::UsageError;

@@ -11,9 +11,9 @@
 
 use std::path::{Path, PathBuf};
 
-use keyhost::team::{Cleanup, Retirement, TeamKey};
-use keyhost::tofu::Migration;
+use keyhost_keys::migration::Migration;
 use keyhost_secrets::message::{Advice, advice, command, message};
+use keyhost_tofu::team_commands::{Cleanup, Retirement, TeamKey};
 
 use super::editable::Editable;
 use super::warn_and_list_changes;

@@ -18,9 +18,6 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{bail, ensure};
-use keyhost::KeyProviders;
-use keyhost::team::{NewMember, Setup, TeamKey, consequences, passphrases};
-use keyhost::tofu::{find_root_modules, guard::own_method};
 use keyhost_config::Config;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
@@ -28,7 +25,11 @@ use keyhost_config::source::Source;
 use keyhost_config::syntax::Syntax;
 use keyhost_config::target::TargetName;
 use keyhost_config::template::quote;
+use keyhost_keys::key_provider::KeyProviders;
 use keyhost_secrets::message::{Advice, advice, command, message};
+use keyhost_tofu::find_root_modules;
+use keyhost_tofu::guard::own_method;
+use keyhost_tofu::team_commands::{NewMember, Setup, TeamKey, consequences, passphrases};
 
 use super::arguments::members;
 use super::editable::Editable;

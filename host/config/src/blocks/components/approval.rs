@@ -35,31 +35,28 @@ const VARIABLE: &str = "KEYHOST_APPROVED";
 /// The data of a withdrawn release can only be read with that release.
 const MOVE_DATA: &str = "if data depends on this release, move the data off it once, with a list that has it; see docs/guide/vetting-components.md#withdraw-a-release";
 
-impl ComponentConfig {
-    /// Checks the component against the list that `KEYHOST_APPROVED` names. A bundled component
-    /// always passes, and so does any other if the variable is unset or empty.
-    ///
-    /// # Errors
-    /// Why the component may not run, without the place of its block.
-    #[doc(hidden)]
-    pub fn require_approval(&self) -> Result<(), Message> {
-        if self.official.is_some() {
-            return Ok(());
-        }
-        let Some(path) = env_path::get(VARIABLE) else {
-            return Ok(());
-        };
-
-        let list = ApprovedList::read(&path).map_err(|cause| {
-            message!(
-                "the component \"{}\" cannot run, because the list in {VARIABLE} is unusable",
-                self.name,
-                cause = cause,
-                help = "{VARIABLE} must be the absolute path of a file of `component` blocks"
-            )
-        })?;
-        list.check(self)
+/// Checks the component against the list that `KEYHOST_APPROVED` names. A bundled component
+/// always passes, and so does any other if the variable is unset or empty.
+///
+/// # Errors
+/// Why the component may not run, without the place of its block.
+pub fn require_approval(component: &ComponentConfig) -> Result<(), Message> {
+    if component.official.is_some() {
+        return Ok(());
     }
+    let Some(path) = env_path::get(VARIABLE) else {
+        return Ok(());
+    };
+
+    let list = ApprovedList::read(&path).map_err(|cause| {
+        message!(
+            "the component \"{}\" cannot run, because the list in {VARIABLE} is unusable",
+            component.name,
+            cause = cause,
+            help = "{VARIABLE} must be the absolute path of a file of `component` blocks"
+        )
+    })?;
+    list.check(component)
 }
 
 /// The contents of the file that `KEYHOST_APPROVED` names.

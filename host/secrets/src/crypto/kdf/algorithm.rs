@@ -65,127 +65,124 @@ pub enum Shortfall {
     },
 }
 
-#[doc(hidden)]
-impl Algorithm {
-    /// Whether the function slows down guessing, so that its input may be a passphrase.
-    pub fn stretches(&self) -> bool {
-        match self {
-            Self::Pbkdf2 { .. } | Self::Argon2id { .. } => true,
-            Self::Hkdf { .. } => false,
+/// Describes the function and its parameters for the user.
+pub fn describe_algorithm(algorithm: &Algorithm, format_number: fn(u64) -> String) -> String {
+    let name = algorithm_name(algorithm);
+    match algorithm {
+        Algorithm::Pbkdf2 { iterations, hash } => {
+            let iterations = format_number((*iterations).into());
+            format!("{name}-{}, {iterations} iterations", hash.name())
+        }
+        Algorithm::Argon2id {
+            memory_kib,
+            iterations,
+            parallelism,
+        } => {
+            let memory = format_number((*memory_kib).into());
+            format!("{name}, {memory} KiB, t={iterations}, p={parallelism}")
+        }
+        Algorithm::Hkdf { info, hash } => {
+            let info = shown_text::sanitize(&String::from_utf8_lossy(info));
+            format!("{name}-{}, info {info:?}", hash.name())
         }
     }
+}
 
-    /// How the configured cost is below the minimum, if it is.
-    pub fn shortfall(&self) -> Option<Shortfall> {
-        match *self {
-            Self::Pbkdf2 { iterations, .. } => {
-                (iterations < MINIMUM_ITERATIONS).then_some(Shortfall::Iterations(iterations))
-            }
-            Self::Argon2id {
-                memory_kib: found,
-                iterations,
-                ..
-            } => {
-                let needed = minimum_memory_kib(iterations);
-                (found < needed).then_some(Shortfall::Memory { found, needed })
-            }
-            Self::Hkdf { .. } => None,
-        }
+/// The context that the key is bound to, if the function takes one.
+pub fn info_of(algorithm: &Algorithm) -> Option<&[u8]> {
+    match algorithm {
+        Algorithm::Hkdf { info, .. } => Some(info),
+        Algorithm::Pbkdf2 { .. } | Algorithm::Argon2id { .. } => None,
     }
+}
 
-    /// How the cost is below the minimum after the function has rounded it, if it is.
-    pub fn rounded_shortfall(&self) -> Option<Shortfall> {
-        match *self {
-            Self::Argon2id {
-                memory_kib,
-                iterations,
-                parallelism: lanes,
-            } => {
-                // Argon2id uses a multiple of 4 KiB per lane (RFC 9106, section 3.2).
-                let step = lanes.max(1).saturating_mul(4);
-                let used = memory_kib - memory_kib % step;
-                let needed = minimum_memory_kib(iterations).next_multiple_of(step);
-                (used < needed).then_some(Shortfall::RoundedMemory {
-                    lanes,
-                    used,
-                    needed,
-                })
-            }
-            Self::Pbkdf2 { .. } | Self::Hkdf { .. } => None,
-        }
+/// The hash function, if there is a choice.
+pub fn hash_function_of(algorithm: &Algorithm) -> Option<HashFunction> {
+    match *algorithm {
+        Algorithm::Pbkdf2 { hash, .. } | Algorithm::Hkdf { hash, .. } => Some(hash),
+        Algorithm::Argon2id { .. } => None,
     }
+}
 
-    /// The iteration count, if keys with the same salt and other counts would speed up guessing.
-    pub fn iterations_tied_to_salt(&self) -> Option<u32> {
-        match *self {
-            Self::Pbkdf2 { iterations, .. } => Some(iterations),
-            Self::Argon2id { .. } | Self::Hkdf { .. } => None,
-        }
+/// The cost parameters, with the names that they have in blocks and case files.
+pub fn algorithm_costs(algorithm: &Algorithm) -> Vec<(&'static str, u32)> {
+    match *algorithm {
+        Algorithm::Pbkdf2 { iterations, .. } => vec![("iterations", iterations)],
+        Algorithm::Argon2id {
+            memory_kib,
+            iterations,
+            parallelism,
+        } => vec![
+            ("memory_kib", memory_kib),
+            ("iterations", iterations),
+            ("parallelism", parallelism),
+        ],
+        Algorithm::Hkdf { .. } => Vec::new(),
     }
+}
 
-    /// The display name. Case files have it in lower case.
-    pub fn name(&self) -> &'static str {
-        match self {
-            Self::Pbkdf2 { .. } => "PBKDF2",
-            Self::Argon2id { .. } => "Argon2id",
-            Self::Hkdf { .. } => "HKDF",
-        }
+/// The display name. Case files have it in lower case.
+pub fn algorithm_name(algorithm: &Algorithm) -> &'static str {
+    match algorithm {
+        Algorithm::Pbkdf2 { .. } => "PBKDF2",
+        Algorithm::Argon2id { .. } => "Argon2id",
+        Algorithm::Hkdf { .. } => "HKDF",
     }
+}
 
-    /// The cost parameters, with the names that they have in blocks and case files.
-    pub fn costs(&self) -> Vec<(&'static str, u32)> {
-        match *self {
-            Self::Pbkdf2 { iterations, .. } => vec![("iterations", iterations)],
-            Self::Argon2id {
-                memory_kib,
-                iterations,
-                parallelism,
-            } => vec![
-                ("memory_kib", memory_kib),
-                ("iterations", iterations),
-                ("parallelism", parallelism),
-            ],
-            Self::Hkdf { .. } => Vec::new(),
-        }
+/// The iteration count, if keys with the same salt and other counts would speed up guessing.
+pub fn iterations_tied_to_salt(algorithm: &Algorithm) -> Option<u32> {
+    match *algorithm {
+        Algorithm::Pbkdf2 { iterations, .. } => Some(iterations),
+        Algorithm::Argon2id { .. } | Algorithm::Hkdf { .. } => None,
     }
+}
 
-    /// The hash function, if there is a choice.
-    pub fn hash_function(&self) -> Option<HashFunction> {
-        match *self {
-            Self::Pbkdf2 { hash, .. } | Self::Hkdf { hash, .. } => Some(hash),
-            Self::Argon2id { .. } => None,
+/// How the cost is below the minimum after the function has rounded it, if it is.
+pub fn rounded_shortfall(algorithm: &Algorithm) -> Option<Shortfall> {
+    match *algorithm {
+        Algorithm::Argon2id {
+            memory_kib,
+            iterations,
+            parallelism: lanes,
+        } => {
+            // Argon2id uses a multiple of 4 KiB per lane (RFC 9106, section 3.2).
+            let step = lanes.max(1).saturating_mul(4);
+            let used = memory_kib - memory_kib % step;
+            let needed = minimum_memory_kib(iterations).next_multiple_of(step);
+            (used < needed).then_some(Shortfall::RoundedMemory {
+                lanes,
+                used,
+                needed,
+            })
         }
+        Algorithm::Pbkdf2 { .. } | Algorithm::Hkdf { .. } => None,
     }
+}
 
-    /// The context that the key is bound to, if the function takes one.
-    pub fn info(&self) -> Option<&[u8]> {
-        match self {
-            Self::Hkdf { info, .. } => Some(info),
-            Self::Pbkdf2 { .. } | Self::Argon2id { .. } => None,
+/// How the configured cost is below the minimum, if it is.
+pub fn shortfall(algorithm: &Algorithm) -> Option<Shortfall> {
+    match *algorithm {
+        Algorithm::Pbkdf2 { iterations, .. } => {
+            (iterations < MINIMUM_ITERATIONS).then_some(Shortfall::Iterations(iterations))
         }
+        Algorithm::Argon2id {
+            memory_kib: found,
+            iterations,
+            ..
+        } => {
+            let needed = minimum_memory_kib(iterations);
+            (found < needed).then_some(Shortfall::Memory { found, needed })
+        }
+        Algorithm::Hkdf { .. } => None,
     }
+}
 
-    /// Describes the function and its parameters for the user.
-    pub fn describe(&self, format_number: fn(u64) -> String) -> String {
-        let name = self.name();
-        match self {
-            Self::Pbkdf2 { iterations, hash } => {
-                let iterations = format_number((*iterations).into());
-                format!("{name}-{}, {iterations} iterations", hash.name())
-            }
-            Self::Argon2id {
-                memory_kib,
-                iterations,
-                parallelism,
-            } => {
-                let memory = format_number((*memory_kib).into());
-                format!("{name}, {memory} KiB, t={iterations}, p={parallelism}")
-            }
-            Self::Hkdf { info, hash } => {
-                let info = shown_text::sanitize(&String::from_utf8_lossy(info));
-                format!("{name}-{}, info {info:?}", hash.name())
-            }
-        }
+/// Whether the function slows down guessing, so that its input may be a passphrase.
+pub fn stretches(algorithm: &Algorithm) -> bool {
+    match algorithm {
+        Algorithm::Pbkdf2 { .. } | Algorithm::Argon2id { .. } => true,
+        Algorithm::Hkdf { .. } => false,
     }
 }
 

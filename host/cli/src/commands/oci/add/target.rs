@@ -27,7 +27,7 @@ impl Target {
         if global.named_config().is_none() {
             // Fail if a parent directory has a configuration that keyhost refuses to use, so that a
             // new file here does not silently shadow it.
-            keyhost::unit::find_config(Path::new(""))?;
+            keyhost_tofu::unit::find_config(Path::new(""))?;
         }
 
         let path = own_file(&global.config_path())?;

@@ -9,15 +9,16 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use anyhow::{bail, ensure};
-use keyhost::key_provider::kms::Upgrade;
-use keyhost::unit::{self, Evaluated};
 use keyhost_compliance::check::Outcome;
 use keyhost_config::components::ComponentConfig;
+use keyhost_keys::evaluated::Evaluated;
+use keyhost_keys::kms::Upgrade;
 use keyhost_oci::{Artifact, Credentials};
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::{Message, command, message};
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text;
+use keyhost_tofu::unit;
 
 use super::checks::describe_generated;
 use super::target::Target;

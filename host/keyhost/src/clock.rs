@@ -1,0 +1,3 @@
+//! The clock for leases: the system clock, or a manual one for tests.
+
+pub use keyhost_keys::clock::WallClock;

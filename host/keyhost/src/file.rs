@@ -1,0 +1,3 @@
+//! Atomic replacement of files, under the lock that OpenTofu takes on a local state.
+
+pub use keyhost_keys::file::{Access, Content, LockedFile, Warning, parallelism, replace};

@@ -1,0 +1,5 @@
+//! Runs a component without a configuration file, with test secrets.
+//!
+//! The caller supplies the block as [`Settings`]. Each call then has the same steps as in a real run.
+
+pub use keyhost_keys::lone_component::{DerivedKeys, LoneComponent, Provided, Settings};

@@ -1,0 +1,301 @@
+//! Sends requests to the agent, the part of `keyhost exec` that serves keys to its descendants.
+//!
+//! The agent is optional: a process that it does not serve derives its keys itself. So only an
+//! error that the agent reports, or a broken exchange, is an error here. [`Operation`] describes
+//! each request.
+
+pub mod protocol;
+
+use std::io::{self, ErrorKind};
+use std::net::Shutdown;
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
+use std::{env, fmt};
+
+use keyhost_config::inputs::Inputs;
+use keyhost_config::reference::Address;
+use keyhost_config::workspace;
+use keyhost_secrets::env_path;
+use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::secret::{KeyPair, Secret};
+use serde::Serialize;
+use serde_json::{Value, json};
+use zeroize::Zeroizing;
+
+use crate::credentials::action::CredentialsAction;
+use crate::error::{Result, failure};
+use crate::key_provider::KeyProviders;
+use crate::key_provider::metadata::{Purpose, StoredMetadata};
+use crate::key_provider::output::{DecryptionKey, Output};
+use crate::paths::{canonical, identity};
+use protocol::{Operation, Payload, Request, Response, unexpected_response};
+
+/// The environment variable with the path of the agent's socket.
+pub const SOCKET_VARIABLE: &str = "KEYHOST_RUN";
+
+/// A client of the agent, for one configuration.
+///
+/// A request returns `Ok(None)` if the agent has stopped or does not serve this configuration, if
+/// other users have access to the socket's directory, or if the configuration's path is not UTF-8.
+/// The caller then derives its keys itself.
+#[derive(Clone)]
+pub struct Client {
+    socket: PathBuf,
+    config: PathBuf,
+    /// What the agent learns about this process.
+    caller: Value,
+}
+
+/// Omits `caller`, whose variables can be secret.
+impl fmt::Debug for Client {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter
+            .debug_struct("Client")
+            .field("socket", &self.socket)
+            .field("config", &self.config)
+            .finish_non_exhaustive()
+    }
+}
+
+impl Client {
+    /// A client of the agent that started this process, if there is one.
+    pub fn from_environment(config: &Path) -> Option<Self> {
+        let socket = env_path::get(SOCKET_VARIABLE)?;
+        Some(Self::new(socket, config))
+    }
+
+    /// A client of the agent at `socket`. It connects once per request.
+    pub fn new(socket: PathBuf, config: &Path) -> Self {
+        Self {
+            socket,
+            config: identity(config),
+            caller: this_process(),
+        }
+    }
+
+    /// Sets the workspace. The default is the workspace that is selected in the working directory.
+    #[must_use]
+    pub fn workspace(mut self, name: &str) -> Self {
+        self.caller["workspace"] = name.into();
+        self
+    }
+
+    /// Whether the agent is running and serves this configuration.
+    pub fn is_available(&self) -> bool {
+        matches!(self.send(Operation::Presence), Ok(Some(_)))
+    }
+
+    /// Returns the agent's key for new data and, when decrypting, the key of the stored data.
+    ///
+    /// # Errors
+    /// The agent's error.
+    pub fn provide(&self, address: &Address, purpose: &Purpose) -> Result<Option<Output>> {
+        // `tofu` requests a key several times, and gets the command's one shared key each time.
+        let operation = Operation::SharedKey(address.to_string(), String::new());
+        let Some(mut output) = self.request_encryption_key(operation)? else {
+            return Ok(None);
+        };
+
+        if let Some(stored) = purpose.stored() {
+            let Some(old) = self.stored_key(address, stored)? else {
+                return Ok(None);
+            };
+            output.keys.decryption_key = Some(old.key);
+        }
+        Ok(Some(output))
+    }
+
+    /// Runs a credentials helper in the agent and returns its output.
+    ///
+    /// # Errors
+    /// The agent's error.
+    pub fn credentials(
+        &self,
+        helper: Option<&str>,
+        action: &CredentialsAction,
+    ) -> Result<Option<Zeroizing<String>>> {
+        let helper = helper.map(str::to_owned);
+        let action = action.clone();
+        match self.send(Operation::Credentials { helper, action })? {
+            None => Ok(None),
+            Some(Response::Text(text)) => Ok(Some(text)),
+            Some(_) => Err(unexpected_response()),
+        }
+    }
+
+    /// Unlike [`Client::provide`], this generates another key for each call.
+    pub(crate) fn new_key(&self, address: &Address) -> Result<Option<Output>> {
+        self.request_encryption_key(Operation::NewKey(address.to_string()))
+    }
+
+    pub(crate) fn stored_key(
+        &self,
+        address: &Address,
+        stored: &StoredMetadata,
+    ) -> Result<Option<DecryptionKey>> {
+        self.request_decryption_key(Operation::StoredKey(address.to_string(), stored.clone()))
+    }
+
+    pub(crate) fn skipped_recipients(&self, address: &Address) -> Result<Option<Vec<String>>> {
+        match self.send(Operation::SkippedRecipients(address.to_string()))? {
+            None => Ok(None),
+            Some(Response::Text(text)) => Ok(Some(text.lines().map(str::to_owned).collect())),
+            Some(_) => Err(unexpected_response()),
+        }
+    }
+
+    pub(crate) fn odd_passphrase(&self, address: &Address) -> Result<Option<Option<Message>>> {
+        match self.send(Operation::OddPassphrase(address.to_string()))? {
+            None => Ok(None),
+            Some(Response::Oddity(oddity)) => Ok(Some(oddity)),
+            Some(_) => Err(unexpected_response()),
+        }
+    }
+
+    /// Like `stored_key`, but fails unless the key is strong enough to protect new data too.
+    pub(crate) fn lasting_key(
+        &self,
+        address: &Address,
+        stored: &StoredMetadata,
+    ) -> Result<Option<DecryptionKey>> {
+        self.request_decryption_key(Operation::LastingKey(address.to_string(), stored.clone()))
+    }
+
+    fn request_decryption_key(&self, operation: Operation<()>) -> Result<Option<DecryptionKey>> {
+        let Some((key, metadata)) = self.request_key(operation)? else {
+            return Ok(None);
+        };
+        let metadata_keys = metadata.into_keys().collect();
+        Ok(Some(DecryptionKey { key, metadata_keys }))
+    }
+
+    fn request_encryption_key(&self, operation: Operation<()>) -> Result<Option<Output>> {
+        let Some((encryption_key, metadata)) = self.request_key(operation)? else {
+            return Ok(None);
+        };
+        let keys = KeyPair {
+            encryption_key,
+            decryption_key: None,
+        };
+        Ok(Some(Output { keys, metadata }))
+    }
+
+    fn request_key(&self, operation: Operation<()>) -> Result<Option<(Secret, StoredMetadata)>> {
+        match self.send(operation)? {
+            None => Ok(None),
+            Some(Response::Key(key, metadata)) => Ok(Some((key.decode()?, metadata))),
+            Some(_) => Err(unexpected_response()),
+        }
+    }
+
+    fn send(&self, operation: Operation<()>) -> Result<Option<Response>> {
+        send(self, operation, &mut Payload::default())
+    }
+}
+
+impl KeyProviders<'_> {
+    /// Gets keys from `agent` for as long as that agent serves this configuration.
+    #[must_use]
+    pub fn with_agent(mut self, agent: Option<Client>) -> Self {
+        self.remote = agent;
+        self
+    }
+}
+
+/// Describes this process to the agent as `caller`, which may include the command that started it.
+pub fn calling_as(client: Client, caller: &impl Serialize) -> Client {
+    Client {
+        caller: json!(caller),
+        ..client
+    }
+}
+
+/// Has the agent show a warning to the user. Returns whether it did.
+pub fn forward_warning(client: &Client, warning: &str) -> bool {
+    matches!(
+        client.send(Operation::Warning(warning.to_owned())),
+        Ok(Some(_))
+    )
+}
+
+/// Sends a request with `payload`. If the agent handles the request, `payload` is replaced with the
+/// payload of the response.
+///
+/// # Errors
+/// The agent's error.
+pub fn send(
+    client: &Client,
+    operation: Operation<impl Serialize>,
+    payload: &mut Payload,
+) -> Result<Option<Response>> {
+    // After the agent stops, another user could listen at its path, unless the directory is
+    // private. A path that is not UTF-8 cannot be sent as JSON.
+    let is_private = client.socket.parent().is_some_and(protocol::is_private);
+    if !is_private || client.config.to_str().is_none() {
+        return Ok(None);
+    }
+
+    let request = Request {
+        version: protocol::VERSION,
+        config: client.config.clone(),
+        caller: &client.caller,
+        operation,
+        reads_messages: true,
+    };
+    match exchange(&client.socket, &request, payload) {
+        Ok((Response::Declined, _)) => Ok(None),
+        // The agent declines an `Operation::Tofu` this way if a file has changed. The sender
+        // then handles the call itself, so it still needs its `payload`.
+        Ok((response @ Response::Outdated(_), _)) => Ok(Some(response)),
+        Ok((response, result)) => {
+            response.check(&result)?;
+            *payload = result;
+            Ok(Some(response))
+        }
+        Err(error) if has_stopped(&error) => Ok(None),
+        Err(error) => Err(failure(message!(
+            "the request to `keyhost exec` failed",
+            cause = error
+        ))),
+    }
+}
+
+fn exchange(
+    socket: &Path,
+    request: &impl Serialize,
+    payload: &[u8],
+) -> io::Result<(Response, Payload)> {
+    let stream = UnixStream::connect(socket)?;
+    protocol::write(&stream, request, payload)?;
+    stream.shutdown(Shutdown::Write)?;
+    protocol::read(&stream)
+}
+
+/// The inputs that select a configuration's keys. The JSON is that of a `Caller` of `keyhost-tofu`
+/// that no `tofu` has started.
+fn this_process() -> Value {
+    let directory = canonical(Path::new(""));
+    let data_directory =
+        directory.join(env_path::get("TF_DATA_DIR").unwrap_or(".terraform".into()));
+    let named = env::var_os("TF_WORKSPACE").filter(|name| !name.is_empty());
+    let inputs = Inputs::from_environment(env::vars_os()).unwrap_or_default();
+
+    json!({
+        "directory": directory.as_os_str(),
+        "data_directory": data_directory.as_os_str(),
+        "workspace": workspace::selected(named.as_deref(), &data_directory),
+        "variables": inputs.environment.into_iter().collect::<Vec<_>>(),
+        "command": { "arguments": [], "inherited": [], "parser": "Old" },
+        "is_in_shared_download": false,
+        "is_tofu": false,
+    })
+}
+
+/// Whether the agent ended before or during the request. A background process can outlive `exec`.
+fn has_stopped(error: &io::Error) -> bool {
+    use ErrorKind::{BrokenPipe, ConnectionRefused, ConnectionReset, NotFound, UnexpectedEof};
+    matches!(
+        error.kind(),
+        BrokenPipe | ConnectionRefused | ConnectionReset | NotFound | UnexpectedEof
+    )
+}

@@ -1,0 +1,226 @@
+//! The messages between the agent and its clients.
+//!
+//! A connection carries one [`Request`] and one [`Response`]. Each is a line of JSON, optionally
+//! followed by a binary payload.
+//!
+//! If keyhost is upgraded during an apply, the running agent gets its next request from the new
+//! program, and `tofu` needs that key to save the state. So a client's requests for keys must be
+//! valid for the previous release's agent. `compatibility-fc9e3edc.md` tests that.
+
+use std::ffi::OsString;
+use std::fs;
+use std::io::{self, Read, Write};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use keyhost_secrets::file;
+use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::secret::Secret;
+use rustix::process::geteuid;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use zeroize::Zeroizing;
+
+use crate::credentials::action::CredentialsAction;
+use crate::error::{Blame, Error, Result, failure};
+use crate::key_provider::metadata::StoredMetadata;
+
+/// The protocol version. An agent refuses a request with another one.
+pub const VERSION: u32 = 1;
+
+/// The maximum size of the JSON line, in bytes. The line can hold the metadata of a whole chain of
+/// key providers.
+const MAXIMUM_HEADER_SIZE: usize = 8 << 20;
+
+/// The maximum size of a message, including a state or plan in its payload, in bytes.
+pub const MAXIMUM_SIZE: usize = 1 << 30;
+
+/// A request. `keyhost-tofu` defines how a caller and a call of `tofu` are described.
+#[derive(Serialize, Deserialize)]
+pub struct Request<Caller, Call> {
+    /// The client's [`VERSION`].
+    pub version: u32,
+    /// The [identity](crate::paths::identity) of the caller's configuration.
+    pub config: PathBuf,
+    /// The process that needs the result.
+    pub caller: Caller,
+    /// What the agent is to do.
+    pub operation: Operation<Call>,
+    /// Always true. The agent of 0.11 sends its errors in another form without it, and may be
+    /// running during an upgrade.
+    #[serde(default)]
+    pub reads_messages: bool,
+}
+
+/// An operation that a client requests. The `String` of a key operation, and of
+/// `SkippedRecipients`, is the address of a key provider.
+///
+/// A key operation gets [`Response::Key`]. `Tofu` gets [`Response::KeyPair`] for a key provider and
+/// [`Response::Plaintext`] for a method. `OddPassphrase` gets [`Response::Oddity`], and the
+/// others get [`Response::Text`]. Any operation can instead be declined or fail.
+#[derive(Serialize, Deserialize)]
+pub enum Operation<Call> {
+    /// Checks whether the agent serves this caller.
+    Presence,
+    /// The key for everything that `tofu` writes, as `keyhost external` requests it. The
+    /// second field is empty. The agent of 0.11 requires it, and may be running during an upgrade.
+    SharedKey(String, String),
+    /// A new key for a single file.
+    NewKey(String),
+    /// The key of existing data.
+    StoredKey(String, StoredMetadata),
+    /// The key of existing data, if it is strong enough to protect new data too, as the key of
+    /// keyhost's credential store does.
+    LastingKey(String, StoredMetadata),
+    /// The reasons why configured recipients get no copy of new keys, one per line.
+    SkippedRecipients(String),
+    /// Why the passphrase of the provider at this address may not encrypt new data.
+    OddPassphrase(String),
+    /// An action of a credentials helper.
+    Credentials {
+        /// The helper's name, unless the configuration's only helper is meant.
+        helper: Option<String>,
+        /// What to do, and for which host.
+        action: CredentialsAction,
+    },
+    /// A call from the generated `TF_ENCRYPTION`, with the metadata that `tofu` sent.
+    Tofu(Call, Option<StoredMetadata>),
+    /// Shows a warning from a process whose own messages the user does not see.
+    Warning(String),
+}
+
+/// The agent's reply to a request that did not fail.
+#[derive(Clone, Serialize, Deserialize)]
+pub enum Response {
+    /// The caller has another configuration, or other variables, and must derive its keys itself.
+    Declined,
+    /// Like `Declined`, and the reason is that the file at this path has changed. Only
+    /// [`Operation::Tofu`] gets this response.
+    Outdated(OsString),
+    /// A key, with the metadata that recovers it.
+    Key(HexKey, StoredMetadata),
+    /// The output of a key provider, for `tofu`.
+    KeyPair {
+        /// The key for new data.
+        encryption: HexKey,
+        /// The key for the stored metadata, if the request had any.
+        decryption: Option<HexKey>,
+        /// The metadata that recovers `encryption`.
+        metadata: StoredMetadata,
+    },
+    /// The result of any other operation. It may be a token.
+    Text(Zeroizing<String>),
+    /// The response to [`Operation::OddPassphrase`].
+    Oddity(Option<Message>),
+    /// The payload holds the decrypted data.
+    Plaintext,
+    /// An error. The payload holds the [`Error`] itself.
+    Explained(Message, Blame),
+}
+
+impl Response {
+    /// Fails with the error that this response and its `payload` hold, if any.
+    pub fn check(&self, payload: &[u8]) -> Result<()> {
+        let Self::Explained(message, blame) = self else {
+            return Ok(());
+        };
+        Err(
+            serde_json::from_slice(payload).unwrap_or_else(|_| Error::Other {
+                message: message.clone(),
+                blame: *blame,
+            }),
+        )
+    }
+}
+
+/// A key on the socket. It is wiped when dropped.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct HexKey(Zeroizing<String>);
+
+impl HexKey {
+    /// Encodes a key.
+    pub fn new(key: &Secret) -> Self {
+        Self(hex::encode(key.expose()).into())
+    }
+
+    /// Fails if the peer did not send hexadecimal.
+    pub fn decode(self) -> Result<Secret> {
+        hex::decode(self.0.as_bytes())
+            .map(Secret::new)
+            .map_err(|_| unexpected_response())
+    }
+}
+
+/// The state or plan that follows the JSON line.
+pub type Payload = Zeroizing<Vec<u8>>;
+
+/// Sends `header` as a line of JSON, followed by the payload.
+pub fn write(mut stream: impl Write, header: &impl Serialize, payload: &[u8]) -> io::Result<()> {
+    stream.write_all(&Zeroizing::new(serde_json::to_vec(header)?))?;
+    stream.write_all(b"\n")?;
+    stream.write_all(payload)
+}
+
+/// Sends the error in the payload. The header has its text, with the general advice, for a client
+/// of another version that cannot read the payload.
+pub fn write_error(stream: impl Write, error: &Error) -> io::Result<()> {
+    let message = error.explain().or_help(error.help());
+    let blame = error.blame();
+    let text = message
+        .clone()
+        .map_advice(|advice| advice.to_string().into());
+
+    let payload = serde_json::to_vec(error)
+        .or_else(|_| serde_json::to_vec(&Error::Other { message, blame }))?;
+    write(stream, &Response::Explained(text, blame), &payload)
+}
+
+/// Reads a message up to the end of the stream.
+pub fn read<T: DeserializeOwned>(stream: impl Read) -> io::Result<(T, Payload)> {
+    #[derive(Deserialize)]
+    struct Versioned {
+        version: u32,
+    }
+
+    let invalid = |message: Message| io::Error::new(io::ErrorKind::InvalidData, message);
+    let mut bytes = file::read_from(stream, MAXIMUM_SIZE)?;
+    let length = memchr::memchr(b'\n', &bytes).map_or(bytes.len(), |end| end + 1);
+    if length > MAXIMUM_HEADER_SIZE {
+        return Err(invalid(message!("the message is too long")));
+    }
+
+    // The version is checked first, because the rest of such a request may not parse.
+    if let Ok(Versioned { version }) = serde_json::from_slice(&bytes[..length])
+        && version != VERSION
+    {
+        return Err(invalid(message!(
+            "protocol version {version} is not version {VERSION}",
+            help = "use the same version of keyhost inside and outside `keyhost exec`"
+        )));
+    }
+
+    // Discard the parser's error message, because it could quote a secret.
+    let header = serde_json::from_slice(&bytes[..length]).map_err(|error| {
+        // A client takes this error to mean that the agent has stopped.
+        if error.is_eof() {
+            io::ErrorKind::UnexpectedEof.into()
+        } else {
+            invalid(message!("the message is malformed"))
+        }
+    })?;
+    bytes.drain(..length);
+    Ok((header, bytes))
+}
+
+/// The error for a response that does not fit its request.
+pub fn unexpected_response() -> Error {
+    failure("unexpected response from `keyhost exec`")
+}
+
+/// Whether only this user has access to a socket's directory. A client ignores any other socket,
+/// because another user could listen at its path after the agent stops.
+pub fn is_private(directory: &Path) -> bool {
+    fs::symlink_metadata(directory).is_ok_and(|metadata| {
+        metadata.is_dir() && metadata.uid() == geteuid().as_raw() && metadata.mode() & 0o077 == 0
+    })
+}

@@ -1,0 +1,315 @@
+//! Recognizes an *odd* passphrase: one that is probably not what the user meant, or is not secret.
+//!
+//! A carriage return from a `.env` file, for example, would become part of a key that the real
+//! passphrase does not give. Nothing is trimmed, because OpenTofu derives its key from the same bytes.
+//!
+//! An odd passphrase may not become the key of any state, plan or team member. Data that has it
+//! already loses nothing by another write, so that stays allowed. The callers know which case they
+//! have: for `tofu`, the result is an *unknown* of `keyhost_tofu::rules::key_check`.
+
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+
+use keyhost_config::inputs::OWN_PREFIX;
+use keyhost_config::lookup::relative;
+use keyhost_config::paths::canonical;
+use keyhost_config::query::{
+    attribute_uses, has_other_string, is_module_config, known_strings, providers_behind,
+    secret_file, without_override,
+};
+use keyhost_config::reference::Address;
+use keyhost_config::source::ConfigError;
+use keyhost_config::target::TargetName;
+use keyhost_policy::descriptor::AttributeType;
+use keyhost_secrets::message::{Message, message, shell_word};
+use keyhost_secrets::secret::Secret;
+use keyhost_secrets::shown_text::{self, is_invisible};
+
+use super::confirm::differs_from_source;
+use crate::error::Result;
+use crate::git;
+use crate::key_provider::KeyProviders;
+use crate::key_provider::chain::{Chain, Evaluation, Node};
+use crate::key_provider::class::Class;
+use crate::key_provider::graph::block::SecretUse;
+use crate::key_provider::selection::writer;
+use crate::overridden::UNSET;
+
+/// The group's and others' write permission bits.
+const WRITABLE_BY_OTHERS: u32 = 0o022;
+
+/// Whether a provider's key is derived from a variable whose value was not read from a `file`
+/// or `command`. Nothing would then show a typo.
+pub fn has_unconfirmed_passphrase(providers: &KeyProviders<'_>, address: &Address) -> bool {
+    let config = providers.config;
+    let blocks = providers_behind(config, address);
+    let is_from_source = |block: &Address, name: &str| {
+        let secrets = config.key_secrets_of(|other| other == block);
+        secrets
+            .unwrap_or_default()
+            .iter()
+            .any(|secret| !secret.is_given && attribute_uses(config, block, name, &secret.variable))
+    };
+
+    known_strings(config).into_iter().any(|(block, name, _)| {
+        blocks.contains(block)
+            && is_passphrase(providers, block, name)
+            && !is_from_source(block, name)
+    })
+}
+
+/// The secret of a block that sends requests may be a credential that `tofu` needs too.
+pub fn is_passphrase(providers: &KeyProviders<'_>, block: &Address, attribute: &str) -> bool {
+    providers.blocks.is_offline(block)
+        && providers.blocks.descriptor(block).is_ok_and(|descriptor| {
+            let declared = descriptor.attribute(attribute);
+            declared.is_some_and(|declared| declared.kind == AttributeType::Passphrase)
+        })
+}
+
+/// Describes the first odd passphrase in a provider's chain. This reads the chain's secrets.
+pub fn odd_passphrase(providers: &KeyProviders<'_>, address: &Address) -> Result<Option<Message>> {
+    let is_component = |block: &Address| {
+        providers.blocks.is_offline(block) || providers.blocks.class(block) == Some(Class::Network)
+    };
+    let blocks = providers_behind(providers.config, address);
+    if !blocks.iter().any(is_component) {
+        return Ok(None);
+    }
+
+    if let Some(remote) = &providers.remote
+        && let Some(oddity) = remote.odd_passphrase(address)?
+    {
+        return Ok(oddity);
+    }
+
+    providers
+        .keys
+        .odd_passphrases
+        .get_or_try_insert(address, || {
+            let chain = providers.chain(address)?;
+            for (node, name, value) in passphrases(&chain) {
+                let Some(problem) = problem(providers, address, node, name, value)? else {
+                    continue;
+                };
+                if is_key_material(providers, address, node, name)? {
+                    let block = &node.address;
+                    return Ok(Some(message!("`{name}` of {block} ", then = problem)));
+                }
+            }
+            Ok(None)
+        })
+}
+
+/// Call this before the provider's key protects data that does not have it yet.
+pub fn refuse_odd_passphrase(providers: &KeyProviders<'_>, address: &Address) -> Result<()> {
+    match odd_passphrase(providers, address)? {
+        Some(message) => Err(ConfigError::from(message).into()),
+        None => Ok(()),
+    }
+}
+
+/// Names a file that Git tracks, and that has the passphrase which encrypts states. This reads
+/// the secrets, and every tracked file.
+pub fn tracked_passphrase(providers: &KeyProviders<'_>) -> Option<Message> {
+    let chain = providers
+        .chain(&writer(providers, &TargetName::State)?)
+        .ok()?;
+    let directory = canonical(providers.config.directory());
+    let top = git::worktree(&directory)?;
+
+    passphrases(&chain)
+            .filter(|(node, name, _)| is_passphrase(providers, &node.address, name))
+            .find_map(|(node, name, value)| {
+                let file = git::tracked_file_with(top, value.trim())?;
+                Some(message!(
+                    "`{name}` of {} is written in {}, which Git tracks",
+                    node.address,
+                    shown_text::path(&relative(&file)),
+                    help = "change the passphrase, and keep the new one out of Git; see docs/reference/changing-keys.md"
+                ))
+            })
+}
+
+/// What is wrong with the `value` of the attribute `name`, in a block of the chain of `root`.
+fn problem(
+    providers: &KeyProviders<'_>,
+    root: &Address,
+    node: &Node<'_>,
+    name: &str,
+    value: &str,
+) -> Result<Option<Message>> {
+    if let Some(problem) = stray_bytes(value) {
+        return Ok(Some(message!(
+            "{problem}, which would become part of the key",
+            help = "supply only the passphrase itself; if states already have this one, keep it as a fallback until you have rekeyed them"
+        )));
+    }
+    if is_one_character(value) {
+        return Ok(Some(message!(
+            "is one repeated character, like a masked value or a placeholder",
+            help = "supply the real passphrase, or generate one with `openssl rand -hex 32`"
+        )));
+    }
+
+    let config = providers.config;
+    // In a module's own `encryption` block, the variable takes precedence, as in OpenTofu.
+    if let Some(file) = without_override(config).filter(|_| !is_module_config(config))
+        && has_other_string(file, &node.address, name, value)
+    {
+        return Ok(Some(message!(
+            "comes from TF_ENCRYPTION, and differs from the configuration's own value",
+            help = "{UNSET}; if the variable is meant to set `{name}`, remove that attribute from the file"
+        )));
+    }
+
+    for secret in config.key_secrets_of(|block| *block == node.address)? {
+        let variable = &secret.variable;
+        if !attribute_uses(config, &node.address, name, variable) {
+            continue;
+        }
+
+        if secret.is_given
+            && providers.blocks.is_offline(&node.address)
+            && differs_from_source(providers, &secret, root)
+        {
+            return Ok(Some(message!(
+                "has a given value that differs from the `file` or `command` of var.{variable}",
+                help = "unset {OWN_PREFIX}{variable}, or update the source"
+            )));
+        }
+        if !secret.is_given
+            && let Some(file) = secret_file(config, variable)
+            && let Some(problem) = exposed_file(file, config.directory())
+        {
+            return Ok(Some(problem));
+        }
+    }
+    Ok(None)
+}
+
+/// Why others could choose or learn the passphrase in `file`, for a configuration in `directory`.
+fn exposed_file(file: &Path, directory: &Path) -> Option<Message> {
+    // A pipe has no such path.
+    let real = file.canonicalize().ok()?;
+    let metadata = real.metadata().ok().filter(|found| found.is_file())?;
+    let name = shown_text::path(file);
+
+    if metadata.mode() & WRITABLE_BY_OTHERS != 0 {
+        return Some(message!(
+            "comes from {name}, which other users can write",
+            help = "check its contents, and run `chmod 600 {}`",
+            shell_word(&name)
+        ));
+    }
+
+    // Another repository, such as one for a home directory, is not shared with this one's readers.
+    let directory = directory.join(".").canonicalize().ok()?;
+    let is_listed = |options: &[&str]| git::is_listed_by_git(&real, options);
+    if !real.starts_with(git::worktree(&directory)?)
+        || !is_listed(&["--cached", "--others", "--exclude-standard"])
+    {
+        return None;
+    }
+
+    Some(if is_listed(&["--cached"]) {
+        message!(
+            "comes from {name}, which Git tracks",
+            help = "run `git rm --cached {}`, and add the file to .gitignore; if it was committed, choose another passphrase",
+            shell_word(&name)
+        )
+    } else {
+        message!(
+            "comes from {name}, which Git does not ignore",
+            help = "add the file to .gitignore"
+        )
+    })
+}
+
+/// A component with network access may take a credential, such as a PEM file, which can have any
+/// form. Only a new key shows whether the host derives it from the attribute.
+fn is_key_material(
+    providers: &KeyProviders<'_>,
+    root: &Address,
+    node: &Node<'_>,
+    name: &str,
+) -> Result<bool> {
+    if node.provider.secret_use() == SecretUse::KeyMaterial {
+        return Ok(true);
+    }
+
+    providers.session_key(root)?;
+    let attribute = (node.address.clone(), name.to_owned());
+    Ok(providers.keys.key_material.lock().contains(&attribute))
+}
+
+/// Records the passphrases from which a `new` key is derived, for [`is_key_material`].
+pub(crate) fn record_key_material(
+    providers: &KeyProviders<'_>,
+    chain: &Chain<'_>,
+    new: &Evaluation,
+) {
+    for (node, name, value) in passphrases(chain) {
+        let value = Secret::new(value.as_bytes().to_vec());
+        if new.graph.derives_from(new.key(), &value) {
+            let attribute = (node.address.clone(), name.to_owned());
+            providers.keys.key_material.lock().insert(attribute);
+        }
+    }
+}
+
+/// The block, name and value of every passphrase attribute.
+pub(super) fn passphrases<'a>(
+    chain: &'a Chain<'_>,
+) -> impl Iterator<Item = (&'a Node<'a>, &'a str, &'a str)> {
+    chain.nodes().flat_map(|node| {
+        node.decoded
+            .secrets
+            .iter()
+            .filter_map(move |(name, value)| {
+                if node.descriptor.attribute(name)?.kind != AttributeType::Passphrase {
+                    return None;
+                }
+                let text = str::from_utf8(value.expose()).ok()?;
+                Some((node, name.as_str(), text))
+            })
+    })
+}
+
+fn is_one_character(value: &str) -> bool {
+    let mut characters = value.chars();
+    characters
+        .next()
+        .is_some_and(|first| characters.all(|other| other == first))
+}
+
+fn stray_bytes(value: &str) -> Option<&'static str> {
+    let is_quoted = |quote| value.starts_with(quote) && value.ends_with(quote);
+    let problems = [
+        (
+            value.trim().contains('\n'),
+            "has more than one line (such as the notes of a `pass` entry)",
+        ),
+        (value.starts_with(['\r', '\n']), "starts with a blank line"),
+        (value.ends_with('\n'), "ends with a newline or blank line"),
+        (value.contains('\r'), "contains a carriage return (CR)"),
+        (
+            value.starts_with('\u{feff}'),
+            "starts with a byte order mark",
+        ),
+        (
+            value.starts_with(char::is_whitespace),
+            "starts with whitespace",
+        ),
+        (value.ends_with(char::is_whitespace), "ends with whitespace"),
+        (
+            value.contains(is_invisible),
+            "contains a no-break space or another invisible character",
+        ),
+        (is_quoted('"') || is_quoted('\''), "has quotes around it"),
+    ];
+
+    problems
+        .into_iter()
+        .find_map(|(applies, problem)| applies.then_some(problem))
+}

@@ -1,0 +1,32 @@
+//! Runs KMS components: their descriptions, grants, logins and signatures.
+
+mod attribute_use;
+mod attributes;
+mod block;
+mod component;
+mod credentials;
+mod description;
+mod error;
+mod grants;
+mod http_kms;
+mod interface;
+mod protocol;
+mod provider;
+mod review;
+
+pub use attribute_use::{neighbours, reaches_request};
+pub use component::{KmsComponent, authentication_schemes, visible_descriptor};
+pub use description::fields::unquoted;
+pub use error::{Error, Rule};
+pub use interface::StoredParts;
+pub use keyhost_policy::kms::Service;
+pub use protocol::response::Response;
+pub use protocol::{
+    Protocol, Transport, WrappedKey, approve_any_stored_value, check_key_is_named, stored_parts,
+    unknown_key_field, unwrap_request_of,
+};
+pub use provider::{accepts_earlier_keys, provider_type, wrap_version};
+pub use review::upgrade::Upgrade;
+pub use review::{Review, concerns_bundled, review_allowing};
+
+pub mod fuzzing;

@@ -1,0 +1,375 @@
+//! Finds *drift*: how the key of stored data differs from one that the configuration would create.
+//!
+//! Decryption takes its parameters from the stored metadata, so data stays readable after its block
+//! is edited. A recipient who was removed from the block, for example, can read a state until it is
+//! rewritten. So `status` and `state rotate --check` compare the metadata with the configuration:
+//!
+//! - the [`Readers`]: their `age_part` is the recipients of `age` blocks, their `team_part` is a
+//!   team's members and the recovery keys, and their *generation* is the team secret's version;
+//! - the *settings*: the costs of a key derivation, the version of a KMS key, and an opaque block's text;
+//! - the *contexts*: values that a KMS binds to the wrapped key.
+
+use std::collections::BTreeSet;
+
+use keyhost_config::query::providers_behind;
+use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
+use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::shown_text::sanitize;
+use serde_json::{Value, json};
+
+use crate::error::{Result, failure};
+use crate::key_provider::costs::Differences;
+use crate::key_provider::key_version::{KeyVersion, VersionChange};
+use crate::key_provider::metadata::{Purpose, StoredMetadata};
+use crate::key_provider::{KeyProviders, block_digest, costs, has_recovery_identity};
+use crate::readers::{Readers, team_part, unlisted_readers};
+use crate::team::Team;
+use crate::team::contents::Contents;
+use crate::team::error::TeamError;
+use crate::{recovery, team};
+
+/// The key provider types that store an attribute on which a key service's policy can depend.
+/// Decryption takes it from the metadata, so it succeeds even if the configuration has changed it.
+pub(crate) const CONTEXTS: [(&str, &str); 2] = [
+    ("aws_kms", "encryption_context"),
+    ("openbao", "associated_data"),
+];
+
+/// The differences between stored metadata and the configuration.
+#[derive(Clone, Debug)]
+pub struct Drift {
+    /// The readers that the metadata lists.
+    stored: Readers,
+    /// The readers that a new key would have.
+    configured: Readers,
+    /// The settings that differ, or could not be compared.
+    settings: Differences,
+    /// A description of each context that differs.
+    contexts: Vec<String>,
+}
+
+impl Drift {
+    /// Compares stored metadata, without its `external_data` wrappers, with the key provider at
+    /// `address`. Fails if the provider or the `recovery` block cannot be used.
+    pub fn of(
+        providers: &KeyProviders<'_>,
+        address: &Address,
+        metadata: &StoredMetadata,
+    ) -> Result<Self> {
+        let mut drift = Self::of_readers(providers, address, Readers::of(metadata))?;
+        drift.settings = costs::differences(providers, address, metadata)?;
+
+        for block in providers_behind(providers.config, address) {
+            if let Some(entry) = metadata.get(providers.config.metadata_key(&block)?)
+                && let Some(change) = VersionChange::of(providers, &block, entry)
+            {
+                drift.settings.found.push(format!(
+                    "it needs key version {} of {block}, but the block names version {}",
+                    change.stored, change.configured
+                ));
+            }
+            drift.add_transit_version(providers, &block, metadata)?;
+            if block_digest::has_changed(providers, &block, metadata)? {
+                drift.settings.found.push(format!(
+                    "{block} has changed since it encrypted the data, and may name another master key"
+                ));
+            }
+            if let Some(attribute) = changed_context(providers, &block, metadata) {
+                drift.contexts.push(format!(
+                    "the {attribute} of {block} is not the configured one"
+                ));
+            }
+        }
+        Ok(drift)
+    }
+
+    /// Compares the version of an OpenBao key with the one that wraps new keys.
+    fn add_transit_version(
+        &mut self,
+        providers: &KeyProviders<'_>,
+        block: &Address,
+        stored: &StoredMetadata,
+    ) -> Result<()> {
+        // A recovery identity is for when the service is unavailable.
+        let is_openbao = block.kind() == "openbao" && providers.blocks.registered(block).is_some();
+        if !is_openbao || has_recovery_identity(providers) {
+            return Ok(());
+        }
+
+        let name = providers.config.metadata_key(block)?;
+        let version = |metadata: &StoredMetadata| {
+            let text = KeyVersion::of(metadata.get(name)?, None).recorded()?;
+            text.parse::<u64>().ok()
+        };
+        let Some(needed) = version(stored) else {
+            return Ok(());
+        };
+
+        match providers.session_key(block) {
+            Ok(new) => {
+                if let Some(current) = version(&new.metadata).filter(|current| *current > needed) {
+                    self.settings.found.push(format!(
+                        "it needs key version {needed} of {block}, but the KMS now encrypts with version {current}"
+                    ));
+                }
+            }
+            Err(error) => self
+                .settings
+                .add_unchecked(&format!("the key version of {block}"), &error),
+        }
+        Ok(())
+    }
+
+    /// Compares only the readers, for `StateEncryption::changes_readers`, which has no metadata.
+    pub(super) fn of_readers(
+        providers: &KeyProviders<'_>,
+        address: &Address,
+        stored: Readers,
+    ) -> Result<Self> {
+        let team = providers.blocks.team_behind(address);
+        let new = new_metadata_with_recipients(providers, address, &stored)?;
+
+        let configured = match team {
+            Some(team) => {
+                let team = Team::load(providers, &team)?;
+                // No new key can be created while the `recovery` block has a key that the key file
+                // lacks, so fail as a write would.
+                team::recovery::check_block(providers.config, &team)?;
+                // The chain may combine the team key with `age` blocks, whose recipients count too.
+                team.file
+                    .contents
+                    .readers()
+                    .with_age_recipients_of(&Readers::of(&new))
+            }
+            None => Readers {
+                recovery: recovery::recipients(providers.config)?,
+                ..Readers::of(&new)
+            },
+        };
+
+        Ok(Self {
+            stored,
+            configured,
+            settings: Differences::default(),
+            contexts: Vec::new(),
+        })
+    }
+
+    /// Whether a write would change a context or the readers. If both sides have a team key, its
+    /// members and recovery keys do not count: an old checkout cannot bring one back unnoticed,
+    /// because the team key refuses a state that is newer than its key file.
+    pub fn changes_access(&self) -> bool {
+        let readers = self.stored.changes_outside_team(&self.configured);
+        !readers.is_empty() || !self.contexts.is_empty()
+    }
+
+    /// Whether a new key is known to differ from the stored one.
+    pub(super) fn is_outdated(&self) -> bool {
+        self.stored.differs_from(&self.configured)
+            || !self.settings.found.is_empty()
+            || !self.contexts.is_empty()
+    }
+
+    /// Like [`Self::is_outdated`], but fails if the answer depends on a setting that was not compared.
+    pub(super) fn needs_rotation(&self) -> Result<bool> {
+        match self.settings.unchecked.first() {
+            Some(reason) if !self.is_outdated() => Err(failure(reason.clone())),
+            _ => Ok(self.is_outdated()),
+        }
+    }
+
+    /// Describes the differences, one in each line. A generation that is newer than the key file
+    /// gets no line, although it counts for [`Self::is_outdated`].
+    pub fn describe(&self) -> Vec<Message> {
+        let mut lines = Vec::from_iter(self.settings.found.iter().map(Message::new));
+        lines.extend(self.describe_readers());
+        lines.extend(self.contexts.iter().map(Message::new));
+        lines.extend(self.settings.unchecked.iter().cloned());
+        lines
+    }
+
+    fn describe_readers(&self) -> Vec<Message> {
+        let Some((stored, current)) = self.stored.generation.zip(self.configured.generation) else {
+            // At least one side has no team key, so all readers are compared directly.
+            return describe_recipients(&self.stored, &self.configured);
+        };
+
+        let mut lines = Vec::new();
+        // A stored generation with a higher number, or the current number and another ID, is not in
+        // the key file. It gets no line, because the team key refuses to decrypt such data.
+        if stored == current {
+            // Someone who was added on an unmerged branch is in the metadata, but not in the file.
+            for reader in unlisted_readers(&self.stored, &self.configured) {
+                lines.push(TeamError::UnlistedReader(reader).explain());
+            }
+        } else if stored.number < current.number {
+            lines.push(message!(
+                "it uses generation {}, but the current one is {}",
+                stored.number,
+                current.number
+            ));
+            // A new member can decrypt the state through the key file without being in its
+            // metadata, so only members that are no longer configured matter.
+            let removed = team_part(&self.stored).without(&team_part(&self.configured));
+            for reader in removed.labels() {
+                lines.push(message!("{reader} was removed, but can read it"));
+            }
+        }
+
+        lines.extend(describe_recipients(
+            &self.stored.age_part(),
+            &self.configured.age_part(),
+        ));
+        lines
+    }
+}
+
+/// Describes who gained or lost access when data was rewritten.
+///
+/// This is like [`Readers::changes`], but also consults a team's key file. The old metadata
+/// lacks the members who joined after the last write, although they could read the data.
+pub fn reader_changes(
+    providers: &KeyProviders<'_>,
+    before: &Readers,
+    after: &Readers,
+) -> Vec<String> {
+    // The team that wrote the data is the one whose current generation `after` has. Without
+    // such a key file, only the metadata is compared.
+    let writing_team = [TargetName::State, TargetName::Plan]
+        .iter()
+        .filter_map(|name| Team::load(providers, &providers.blocks.team_of(name)?).ok())
+        .find(|team| after.generation == Some(team.file.contents.current().reference));
+    let Some((team, old_generation)) = writing_team.zip(before.generation) else {
+        return before.changes(after);
+    };
+
+    let contents = &team.file.contents;
+    let Some(old_position) = contents.position(&old_generation) else {
+        // The data had another team's key, so this file cannot say who could read it.
+        let mut lines = vec![format!("changed the team key to {}", team.block.name())];
+        lines.extend(before.changes_outside_team(after));
+        return lines;
+    };
+
+    // Current members could already read the data, so none is "added". A new recovery key is.
+    let mut could_read = before.clone();
+    could_read
+        .recipients
+        .extend(team_part(after).without(before).recipients);
+
+    let mut lines = could_read.changes(after);
+    lines.extend(describe_unlisted_removals(contents, old_position, before));
+    lines
+}
+
+/// Describes the removals since the generation at `position` that a comparison of public keys
+/// misses: those of a provider, and of someone who both joined and left since the last write.
+fn describe_unlisted_removals(
+    contents: &Contents,
+    position: usize,
+    before: &Readers,
+) -> Vec<String> {
+    // Skip whoever is in the team again, and whoever `before` lists, which the comparison covers. A
+    // public key's ID is its fingerprint.
+    let mut skipped_ids: BTreeSet<_> = contents.ids().collect();
+    let listed = before.recipients.iter().chain(&before.recovery);
+    skipped_ids.extend(listed.filter_map(|key| key.fingerprint.clone()));
+
+    let mut lines = Vec::new();
+    for generation in &contents.generations[position + 1..] {
+        for removal in &generation.removed {
+            if skipped_ids.insert(removal.id.clone()) {
+                lines.push(format!("removed {}", sanitize(&removal.name)));
+            }
+        }
+    }
+    lines
+}
+
+/// The metadata of a new key from each block that lists recipients, if the stored key has any
+/// outside a team key. No other block is asked, because this user may lack the permission to create
+/// a KMS key.
+fn new_metadata_with_recipients(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    stored: &Readers,
+) -> Result<StoredMetadata> {
+    let mut new = StoredMetadata::new();
+    let outside_team = stored.age_part();
+    if outside_team.recipients.is_empty() {
+        return Ok(new);
+    }
+
+    for block in providers_behind(providers.config, address) {
+        let name = providers.config.metadata_key(&block)?;
+        // `providers` has the name of the metadata entry that lists each recipient.
+        let had_recipients = outside_team.providers.iter().any(|key| key == name);
+        if providers.blocks.is_age(&block) || had_recipients {
+            new.extend(providers.provide(&block, &Purpose::Encrypt)?.metadata);
+        }
+    }
+    Ok(new)
+}
+
+fn describe_recipients(stored: &Readers, configured: &Readers) -> Vec<Message> {
+    let extra = stored.without(configured).labels();
+    // Older metadata only counts its age keys. They then match no configured key, but are not known
+    // to differ either.
+    if !extra.is_empty() && !stored.differs_from(configured) {
+        return vec![message!("the metadata does not identify its age recipients")];
+    }
+
+    let mut lines = Vec::new();
+    for reader in extra {
+        lines.push(message!("{reader} can read it, but is not configured"));
+    }
+    for reader in configured.without(stored).labels() {
+        lines.push(message!("{reader} is configured, but cannot read it"));
+    }
+    lines
+}
+
+/// The block's context attribute, if the metadata has another value for it. This creates no key to
+/// compare with, because the user might only be allowed to decrypt.
+pub(crate) fn changed_context(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    metadata: &StoredMetadata,
+) -> Option<&'static str> {
+    let (_, field) = CONTEXTS.iter().find(|(kind, _)| *kind == address.kind())?;
+    // `CONTEXTS` describes the built-in types, and not a component that has taken such a name.
+    providers.blocks.registered(address)?;
+
+    let key = providers.config.metadata_key(address).ok()?;
+    let stored: Value = serde_json::from_str(metadata.get(key)?).ok()?;
+    let block = providers.blocks.plain_attributes(address).ok()?;
+
+    // A missing context equals an empty one.
+    let is_set = |value: &&Value| ![json!(null), json!(""), json!({})].contains(value);
+    (stored.get(field).filter(is_set) != block.get(*field).filter(is_set)).then_some(field)
+}
+
+/// How a `new` key would change the age recipients, recovery keys or context of stored data.
+pub fn access_changes(stored: &StoredMetadata, new: &StoredMetadata) -> Vec<String> {
+    let mut changes = Readers::of(stored).changes_outside_team(&Readers::of(new));
+    changes.extend(context_changes(stored, new));
+    changes
+}
+
+/// How a `new` key would change the *context* of stored data: the values that a KMS binds to a key,
+/// such as `encryption_context`. The KMS's policy can grant access by them.
+pub fn context_changes(stored: &StoredMetadata, new: &StoredMetadata) -> Vec<String> {
+    let mut changes = Vec::new();
+    let parse = |entry: &str| serde_json::from_str::<Value>(entry).unwrap_or_default();
+    for (name, entry) in new.iter().filter(|(name, _)| stored.contains_key(*name)) {
+        let before = parse(&stored[name]);
+        let after = parse(entry);
+        let changed = CONTEXTS
+            .iter()
+            .map(|(_, field)| field)
+            .filter(|field| before[field] != after[field]);
+        changes.extend(changed.map(|field| format!("changed the {field} of {name}")));
+    }
+    changes
+}

@@ -1,0 +1,150 @@
+//! Lists root modules and Terragrunt units without running a program.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use keyhost_config::module::is_module_file;
+use keyhost_keys::error::{Error, Result, UnitError};
+use keyhost_keys::paths::{canonical, repository};
+use keyhost_secrets::file;
+use memchr::memmem;
+
+use super::discovery::{Candidate, Found, search};
+use crate::state_resolution::environment::Environment;
+use crate::state_resolution::lookup::Lookup;
+use crate::state_resolution::tree::{Listing, Tree, UNIT_FILES};
+
+/// The limit for a file that is searched for `source` arguments.
+const MAXIMUM_FILE_SIZE: usize = 16 << 20;
+
+/// Returns the result of [`find_root_modules`], and `directory` itself if it has module files.
+///
+/// # Errors
+/// If a directory cannot be read, or nothing is found.
+pub fn find_modules(directory: &Path) -> Result<Vec<PathBuf>> {
+    let mut found = find_root_modules(directory)?;
+    let is_module = Listing::read(directory).is_ok_and(|listing| listing.is_module());
+    if is_module && !found.iter().any(|path| path == directory) {
+        found.insert(0, directory.to_owned());
+    }
+
+    if found.is_empty() {
+        return Err(UnitError::NoModule.into());
+    }
+    Ok(found)
+}
+
+/// Returns every Terragrunt unit and every module with a backend or a local state in or below
+/// `directory`, except in other repositories and excluded directories.
+///
+/// This runs no program, so it misses stacks that Terragrunt has not generated yet, and includes
+/// modules that are only a unit's `source`. [`Inventory`](crate::inventory::Inventory) asks
+/// Terragrunt about both.
+///
+/// # Errors
+/// If a directory cannot be read.
+pub fn find_root_modules(directory: &Path) -> Result<Vec<PathBuf>> {
+    let lookup = Lookup::new(Environment::current(), None, true);
+    let found = search(&lookup, directory);
+    let modules = roots_among(&found, &lookup.environment);
+
+    for result in found.into_values() {
+        if let Found::Failed(error @ Error::Unit(UnitError::Unreadable { .. })) = result {
+            return Err(error);
+        }
+    }
+    Ok(modules)
+}
+
+/// The root modules and Terragrunt units among the results of a search.
+pub(crate) fn roots_among(
+    found: &BTreeMap<PathBuf, Found>,
+    environment: &Environment,
+) -> Vec<PathBuf> {
+    let mut modules: Vec<PathBuf> = Vec::new();
+    // Iterate in reverse, so that subdirectories come before their parent.
+    for (path, found) in found.iter().rev() {
+        let is_module = match found.candidate() {
+            // A `terragrunt.hcl` above other units is usually only included by them.
+            Some(Candidate { listing, .. }) if listing.is_unit() => {
+                let is_leaf = modules.last().is_none_or(|last| !last.starts_with(path));
+                is_leaf || listing.is_module() || mentions_source(path)
+            }
+            Some(candidate) => candidate.is_root_module(environment),
+            None => false,
+        };
+        if is_module {
+            modules.push(path.clone());
+        }
+    }
+
+    modules.reverse();
+    modules
+}
+
+/// Returns the modules in or below `directory` that [`find_root_modules`] leaves out, and that no
+/// `source` in the repository names. Each is either a root module whose local state does not exist
+/// yet, or a child module that is used elsewhere.
+pub(crate) fn find_unused_modules(directory: &Path) -> Vec<PathBuf> {
+    let lookup = Lookup::new(Environment::current(), None, true);
+    unused_among(&search(&lookup, directory), &lookup.environment, directory)
+}
+
+/// Like [`find_unused_modules`], for the results of a search of `directory`.
+pub(crate) fn unused_among(
+    found: &BTreeMap<PathBuf, Found>,
+    environment: &Environment,
+    directory: &Path,
+) -> Vec<PathBuf> {
+    let directory = canonical(directory);
+    let tree = Tree::read(repository(&directory).unwrap_or(&directory));
+    let named: Vec<_> = tree.listings.iter().flat_map(sources).flatten().collect();
+
+    found
+        .values()
+        .filter_map(Found::candidate)
+        .filter(|candidate| candidate.listing.is_module() && !candidate.listing.is_unit())
+        .filter(|module| !module.is_root_module(environment) && !named.contains(&module.source))
+        .map(|module| module.listing.path.clone())
+        .collect()
+}
+
+/// The absolute path of each `source` argument in a directory's files, or `None` for one that is not
+/// a local path. The only interpolation that is evaluated is Terragrunt's `get_repo_root()`.
+pub(crate) fn sources(listing: &Listing) -> Vec<Option<PathBuf>> {
+    let directory = canonical(&listing.path);
+    let resolve = |value: &str| {
+        let (path, _) = value.trim_start().strip_prefix('"')?.split_once('"')?;
+        match path.strip_prefix("${get_repo_root()}/") {
+            Some(path) => Some(repository(&directory)?.join(path)),
+            None => path.starts_with('.').then(|| directory.join(path)),
+        }
+    };
+    let names = listing
+        .files
+        .iter()
+        .filter(|name| is_module_file(name) || name.ends_with(".hcl"));
+
+    let mut sources = Vec::new();
+    for bytes in names.flat_map(|name| file::read(&directory.join(name), MAXIMUM_FILE_SIZE)) {
+        let text = String::from_utf8_lossy(&bytes);
+        let values = text
+            .lines()
+            .filter(|line| !line.trim_start().starts_with(['#', '/']))
+            .flat_map(|line| line.split("source").skip(1))
+            // In JSON, a quotation mark and a colon follow the name.
+            .filter_map(|rest| {
+                rest.trim_start_matches([' ', '\t', '"'])
+                    .strip_prefix(['=', ':'])
+            });
+        sources.extend(values.map(|value| resolve(value).map(|path| canonical(&path))));
+    }
+    sources
+}
+
+fn mentions_source(unit: &Path) -> bool {
+    UNIT_FILES
+        .iter()
+        .flat_map(|name| file::read(&unit.join(name), MAXIMUM_FILE_SIZE))
+        .any(|text| memmem::find(&text, b"source").is_some())
+}

@@ -1,0 +1,99 @@
+//! Re-encrypts a local state without `tofu`. The plaintext stays the same, byte for byte.
+//!
+//! The checks are those that the agent applies to the `tofu` of any other rekey, and the file gets
+//! the same metadata entries.
+
+use std::io::Write;
+
+use keyhost_config::method::Method;
+use keyhost_config::target::{NamedMethod, TargetName};
+use keyhost_keys::envelope::Envelope;
+use keyhost_keys::error::{RekeyError, Result};
+use keyhost_keys::external_key_provider::metadata::wrapped;
+use keyhost_keys::external_key_provider::names;
+use keyhost_keys::external_key_provider::names::COMMON_KEY;
+use keyhost_keys::file::Access;
+use keyhost_keys::key_provider::metadata::StoredMetadata;
+use keyhost_keys::key_provider::output::Output;
+use keyhost_keys::method;
+
+use super::locked_state::LockedState;
+use super::{Before, Goal, Intent};
+use crate::agent::protocol::DecryptionKeys;
+use crate::agent::selection_log::log_selection;
+use crate::request::decrypt::decrypt_file;
+use crate::rules::key_check::own_command::RekeyMode;
+use crate::rules::readers::check_rekey;
+use crate::runner::module::Module;
+use crate::state_resolution::resolver::Unit;
+use crate::state_resolution::survey::Survey;
+
+impl Module<'_> {
+    /// Returns `None`, and has changed nothing, if the state is for `tofu` to rewrite.
+    pub(super) fn rekey_directly(
+        &self,
+        unit: &Unit,
+        original: &LockedState,
+        intent: &Intent,
+    ) -> Result<Option<Before>> {
+        let agent = self.runner.agent();
+        let session = agent.session(&unit.loaded);
+        let providers = session.providers();
+        let target = session.config().target(&TargetName::State)?;
+        let method = &target.methods[0];
+
+        let (Goal::Key(key), Method::AesGcm { .. }) = (&intent.goal, &method.method) else {
+            return Ok(None);
+        };
+        if !self.is_direct() {
+            return Ok(None);
+        }
+        let migration = self.runner.migration.clone();
+        let Some(state) = self.decrypt_directly(unit, original.read()?, migration) else {
+            return Ok(None);
+        };
+
+        let mut before = Before::of_direct(&state);
+        let addresses = Vec::from_iter(method.method.key_provider().cloned());
+        log_selection(agent, unit, providers, &addresses);
+        self.prepare_write(unit, &intent.goal, &before, RekeyMode::Direct)?;
+        if session.has_team() {
+            check_rekey(&before.metadata, &key.metadata)?;
+        }
+        before.copy = self.keep_old_state(unit, &intent.goal, &before, Some(original))?;
+
+        let envelope = Envelope {
+            identity: state.identity,
+            metadata: self.stored_metadata(unit, method, key),
+            encrypted_data: method::seal(method, state.plaintext, &key.into())?,
+        };
+        decrypt_file(agent, unit, DecryptionKeys::Usual, envelope.clone())
+            .filter(|read| read.is_primary && read.stored == key.metadata)
+            .ok_or(RekeyError::NotVerified)?;
+
+        // The wait for the lock may have been long.
+        if self.has_reloaded(unit) {
+            return Err(RekeyError::ConfigurationChanged.into());
+        }
+        let content = |writer: &mut dyn Write| envelope.write(writer);
+        original.replace(agent, &content, Access::Kept(0o600))?;
+        Ok(Some(before))
+    }
+
+    /// The metadata goes under the names that `exec` and the module's committed block read.
+    pub(super) fn stored_metadata(
+        &self,
+        unit: &Unit,
+        method: &NamedMethod,
+        key: &Output,
+    ) -> StoredMetadata {
+        let mut names = Survey::of_module(&unit.site.working, &self.launch.environment).own_keys;
+        names.extend([names::metadata_key(&method.address), COMMON_KEY.to_owned()]);
+
+        let entry = wrapped(&key.metadata).to_string();
+        names
+            .into_iter()
+            .map(|name| (name, entry.clone()))
+            .collect()
+    }
+}

@@ -1,0 +1,81 @@
+//! Keeps the [lists of states](StateList) true during a rekey.
+//!
+//! A location gets its line once a state is found there, before that is rewritten. The line in
+//! another key file's list goes once every workspace of the location has left that key.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use keyhost_keys::error::Result;
+use keyhost_keys::key_provider::KeyProviders;
+use keyhost_keys::paths::canonical;
+use keyhost_keys::readers::generation_of;
+use keyhost_keys::team::file::KeyFile;
+use keyhost_keys::team::file_of_states;
+
+use crate::agent::take_changed_lists;
+use crate::rekey::Rekeyed;
+use crate::runner::module::Module;
+use crate::state_resolution::state_list::{Conflicts, StateList, key_files_in};
+
+impl Module<'_> {
+    pub(super) fn list_location(&self, providers: &KeyProviders<'_>) -> Result<()> {
+        let Some(key_file) = file_of_states(providers) else {
+            return Ok(());
+        };
+        let agent = self.runner.agent();
+        let Some(list) = agent.lists.read(&key_file)? else {
+            return Ok(());
+        };
+
+        let destination = self.destination();
+        if !list.has(&destination) && !list.exempts(&destination) {
+            StateList::edit(&key_file, Conflicts::Refuse, |list| list.add(&destination))?;
+            agent.changed_lists.lock().insert(list.path.clone());
+        }
+        Ok(())
+    }
+
+    /// Records a finished workspace. After the last one, updates the lists that the location has left.
+    pub(super) fn finish_workspace(&self, name: &str, result: Option<&Rekeyed>) -> Result<()> {
+        let mut progress = self.rekey_progress.lock();
+        if let Some(rekeyed) = result {
+            progress.before.extend(generation_of(&rekeyed.before));
+            progress.after.extend(generation_of(&rekeyed.after));
+        }
+
+        let is_last = progress.remaining.remove(name) && progress.remaining.is_empty();
+        let has_changed = progress
+            .before
+            .iter()
+            .any(|old| !progress.after.contains(old));
+        if !is_last || !has_changed {
+            return Ok(());
+        }
+
+        let agent = self.runner.agent();
+        let destination = self.destination();
+        for key_file in key_files_in(&agent.resolver.lookup.tree()) {
+            let Ok(Some(list)) = agent.lists.read(&canonical(&key_file)) else {
+                continue;
+            };
+            let is_left = |file: KeyFile| {
+                let has = |generation| file.contents.has(generation);
+                progress.before.iter().any(has) && !progress.after.iter().any(has)
+            };
+
+            if list.has(&destination) && KeyFile::read(&key_file).is_ok_and(is_left) {
+                StateList::edit(&key_file, Conflicts::Refuse, |list| {
+                    list.remove(&destination)
+                })?;
+                agent.changed_lists.lock().insert(list.path.clone());
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The lists of states that have changed since the last call, and should be committed.
+pub fn take_rekeyed_lists(module: &Module<'_>) -> BTreeSet<PathBuf> {
+    take_changed_lists(module.runner.agent())
+}

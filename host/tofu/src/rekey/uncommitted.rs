@@ -1,0 +1,50 @@
+//! Refuses to make states depend on a secret that only this checkout has.
+//!
+//! A *generation* is one version of a team key's secret, and is stored in the team's key file. If a
+//! new one is lost, as with a CI job's checkout, so are the states that were rekeyed with it, unless
+//! a recovery key or a member's public key can recover them.
+
+use keyhost_config::reference::Address;
+use keyhost_keys::error::Result;
+use keyhost_keys::git;
+use keyhost_keys::key_provider::KeyProviders;
+use keyhost_keys::paths::{canonical, shown};
+use keyhost_keys::team::error::refused;
+use keyhost_keys::team::file::KeyFile;
+use keyhost_keys::team::recovery::unrecoverable;
+use keyhost_secrets::message::message;
+
+/// Fails if no public key could recover what the provider at `address` encrypts, and its generation
+/// is on no remote branch. In a repository without a remote, a commit is enough.
+pub(super) fn require_saved_generation(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+) -> Result<()> {
+    let Some(team) = unrecoverable(providers, address) else {
+        return Ok(());
+    };
+    let path = canonical(&team.block.path);
+    if !git::is_in_repository(&path) {
+        return Ok(());
+    }
+
+    let current = team.file.contents.current().reference;
+    let has_current =
+        |bytes: &[u8]| KeyFile::parse(bytes, "").is_ok_and(|file| file.contents.has(&current));
+    let has_remote = git::key_file::has_remote(&path);
+    if git::key_file::is_saved(&path, has_remote, has_current) {
+        return Ok(());
+    }
+
+    let (place, help) = if has_remote {
+        ("on no remote branch", "commit and push the key file first")
+    } else {
+        ("not committed", "commit the key file first")
+    };
+    Err(refused(message!(
+        "generation {} of {} is {place}, and no key could recover the states without it",
+        current.number,
+        shown(&path),
+        help = "{help}"
+    )))
+}

@@ -1,0 +1,147 @@
+//! The doubts about a *rewrite*: a `rekey` or `keyhost state` that encrypts states again.
+//!
+//! A rewrite gives the same values to every state that it covers, so `rekey --var env=prod` would
+//! give production's key to each workspace. A value is therefore trusted only if it belongs to the
+//! state, as those of its `var_files` do, or if the user passes it for this one state.
+
+use std::path::Path;
+
+use keyhost_config::Config;
+use keyhost_config::origin::Origin;
+use keyhost_config::query::{
+    is_set_by_location, is_set_by_option, public_value, variable_origin, variable_source,
+};
+use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
+use keyhost_keys::key_provider::selection::{
+    SELECT_BY_STATE, constant_variable_advice, is_secret, writer,
+};
+use keyhost_keys::key_provider::{KeyProviders, has_recovery_identity, selection};
+use keyhost_keys::paths::{canonical, shown};
+use keyhost_secrets::message::{Advice, advice, command, message, shell_word};
+
+use super::{DoubtKind, Doubts};
+use crate::agent::difference::{Comparison, Tofu};
+use crate::runner::module::Coverage;
+
+const OTHER_ENVIRONMENT: &str = "this command may give a state another environment's key";
+
+/// One of the states that a rewrite covers.
+pub(crate) struct Rewrite<'a> {
+    /// The non-secret variables that select the key, except those from the state's `var_files`.
+    pub(crate) variables: &'a [&'a str],
+    pub(crate) coverage: Coverage,
+    /// The workspace that `rekey` is working on, or `None` for a file of `keyhost state`.
+    pub(crate) workspace: Option<&'a str>,
+}
+
+impl Doubts {
+    pub(crate) fn add_rewrite(
+        &mut self,
+        comparison: &Comparison<'_>,
+        tofu: Tofu<'_>,
+        addresses: &[Address],
+        rewrite: &Rewrite<'_>,
+    ) {
+        let config = comparison.providers.config();
+        let opaque = comparison.opaque_variables(tofu, addresses);
+
+        for name in rewrite.variables {
+            if rewrite.coverage.is_single_state() && is_set_by_option(config, name) {
+                continue;
+            }
+
+            let single = rewrite.advice(config, &self.module);
+            let constant = constant_variable_advice(comparison.providers, name);
+            let message = message!(
+                "{OTHER_ENVIRONMENT}",
+                cause =
+                    format!("var.{name} selects the key, and is not from that state's `var_files`"),
+                help = single,
+                help = "for many states, {SELECT_BY_STATE}; {constant}"
+            );
+            self.add(DoubtKind::Unknown(opaque.get(name).cloned()), message);
+        }
+
+        self.add_shared_secrets(comparison.providers, rewrite.coverage);
+    }
+
+    /// A secret that is right for only one of several states normally fails to decrypt the others.
+    /// A recovery identity decrypts them all, and so hides that mistake.
+    fn add_shared_secrets(&mut self, providers: &KeyProviders<'_>, coverage: Coverage) {
+        if !has_recovery_identity(providers) || coverage.is_single_state() {
+            return;
+        }
+
+        let address = writer(providers, &TargetName::State);
+        for name in selection::of(providers, address.as_slice()).variables {
+            if !is_given_secret(providers.config(), name) {
+                continue;
+            }
+
+            let message = message!(
+                "{OTHER_ENVIRONMENT}",
+                cause = format!("var.{name} has one value for all states that the command covers"),
+                cause = "with --recovery-identity, keyhost cannot tell which key each state has",
+                help = "if they all share that secret, give var.{name} a `file` or `command`, and stop passing its value; otherwise recover one state at a time"
+            );
+            self.add(DoubtKind::Contradiction, message);
+        }
+    }
+}
+
+impl Rewrite<'_> {
+    /// How to rewrite this state alone, with an explicit value for each variable.
+    fn advice(&self, config: &Config, module: &Path) -> Advice {
+        let mut options = String::new();
+        for name in self.variables {
+            let value = match variable_origin(config, name) {
+                // A suggested command repeats these options anyway.
+                _ if is_set_by_option(config, name) => continue,
+                Some(Origin::Named(exported)) => match public_value(config, name) {
+                    Some(value) => shell_word(&value),
+                    None => format!("\"${exported}\""),
+                },
+                _ => "VALUE".to_owned(),
+            };
+            options += &format!(" --var {name}={value}");
+        }
+
+        let Some(workspace) = self.workspace else {
+            return match options.trim_start() {
+                "" => "pass one file at a time".into(),
+                options => advice!("pass one file at a time, with `{options}`"),
+            };
+        };
+
+        // `--var` must name a variable of the configuration with which the command starts.
+        let directory = canonical(config.directory());
+        let (place, module) = match module.strip_prefix(&directory) {
+            Ok(below) if !canonical(Path::new(".")).starts_with(&directory) => (
+                format!(" in {}", shown(&directory)),
+                Path::new(".").join(below).display().to_string(),
+            ),
+            _ => (String::new(), shown(module)),
+        };
+        advice!(
+            "if this state's value is right, run `{}`{place}",
+            command!(
+                "rekey{options} --workspace {} {}",
+                shell_word(workspace),
+                shell_word(&module)
+            )
+        )
+    }
+}
+
+/// Whether a secret comes from the command, and not from its own source or the state's `var_files`.
+fn is_given_secret(config: &Config, name: &str) -> bool {
+    if variable_source(config, name).is_some() {
+        let secrets = config.key_secrets_of(|_| true).unwrap_or_default();
+        return secrets
+            .iter()
+            .any(|secret| secret.variable == name && secret.is_given);
+    }
+
+    is_secret(config, name) && !is_set_by_location(config, name)
+}

@@ -1,0 +1,339 @@
+//! Finds out what an existing state or saved plan shows about the key that keyhost would use.
+//!
+//! This is the second step of the [key check](super). The first has found a reason to doubt the
+//! key, such as a variable that differs from `tofu`'s. If the state already has this key, writing
+//! with it changes nothing, and [`super::verdict`] can let the command go on.
+//!
+//! Data *confirms* a key if the key decrypts it, and a write would keep its *readers* (who can
+//! decrypt it) and its KMS encryption context. Decrypting is weaker evidence in three cases:
+//!
+//! - The state is empty. `init` may have created it with the variables' defaults.
+//! - A write uses a recovery identity, which may decrypt the states of every environment.
+//! - The block is *opaque*: a program or service that may find the master key from the ciphertext.
+//!   It can then decrypt production's state while the block names the development key.
+
+use std::slice;
+use std::time::Duration;
+
+use keyhost_config::query::is_set_by_location;
+use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
+use keyhost_keys::envelope::Envelope;
+use keyhost_keys::error::Result;
+use keyhost_keys::external_key_provider::metadata::unwrap;
+use keyhost_keys::key_provider::key_version::CurrentVersions;
+use keyhost_keys::key_provider::metadata::StoredMetadata;
+use keyhost_keys::key_provider::selection::{plain_variables, writer};
+use keyhost_keys::key_provider::{
+    KeyProviders, blocks_of, has_recovery_identity, selection, shared_provider_key,
+};
+use keyhost_keys::method;
+use keyhost_keys::migration::Migration;
+use keyhost_keys::state::drift::access_changes;
+use keyhost_secrets::message::{Explain, Message, message};
+
+use crate::agent::Agent;
+use crate::agent::difference::Tofu;
+use crate::encryption::Encryption;
+use crate::rules::readers::{StateContents, saved_plan};
+use crate::rules::writes::copies_local_state;
+use crate::runner::messages::find_state;
+use crate::runner::module::Module;
+use crate::runner::{Launch, Runner};
+use crate::server::Server;
+use crate::state_resolution::backend::Backend;
+use crate::state_resolution::command_line::CommandLine;
+use crate::state_resolution::environment::Environment;
+use crate::state_resolution::program;
+use crate::state_resolution::resolver::Unit;
+use crate::state_resolution::site::Location;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Proof {
+    /// There is no such data, or it is a plan that says nothing about this key.
+    Absent,
+    /// The state could not be read, so it may be missing too.
+    Unexamined,
+    /// The data has another key, is empty, or perhaps decrypts only through a recovery identity.
+    Unconfirmed,
+    /// The key decrypts the data, but a write would change its readers or context.
+    OtherReaders,
+    /// The data decrypts, but might with another environment's values too, as with an opaque block.
+    MerelyDecrypts,
+    /// The data has this key, and a write would keep its readers and context.
+    Confirms,
+}
+
+impl Proof {
+    /// The proof for data that the configured key has decrypted, if the command does not write it.
+    pub(crate) fn for_read(providers: &KeyProviders<'_>) -> Self {
+        let address = writer(providers, &TargetName::State);
+        let opaque_blocks = blocks_of(providers).opaque_behind(address.as_slice());
+        if opaque_blocks.is_empty() {
+            Self::Confirms
+        } else {
+            Self::MerelyDecrypts
+        }
+    }
+
+    /// Like [`Self::for_read`], before a write with these [`access_changes`].
+    pub(crate) fn for_write(providers: &KeyProviders<'_>, changes: &[String]) -> Self {
+        if !changes.is_empty() {
+            Self::OtherReaders
+        } else if has_recovery_identity(providers) {
+            Self::Unconfirmed
+        } else {
+            Self::for_read(providers)
+        }
+    }
+
+    /// Whether the configured block decrypts the data, and keyhost can see no change of readers.
+    pub(crate) fn fits_key(self) -> bool {
+        matches!(self, Self::MerelyDecrypts | Self::Confirms)
+    }
+
+    pub(super) fn is_of_existing_data(self) -> bool {
+        !matches!(self, Self::Absent | Self::Unexamined)
+    }
+
+    fn because(self, cause: Message) -> Evidence {
+        Evidence {
+            proof: self,
+            cause: Some(cause),
+        }
+    }
+}
+
+/// A proof, and how a refusal describes it.
+pub(super) struct Evidence {
+    pub(super) proof: Proof,
+    pub(super) cause: Option<Message>,
+}
+
+impl From<Proof> for Evidence {
+    fn from(proof: Proof) -> Self {
+        Self { proof, cause: None }
+    }
+}
+
+enum PulledState {
+    Decrypted(StateContents, StoredMetadata),
+    /// The key decrypted the state, but `tofu`'s output could not be parsed.
+    Garbled,
+    Missing,
+    /// The state is unencrypted or has another key.
+    LacksKey,
+}
+
+/// What the saved plan that `tofu` applies shows about the keys at `addresses`.
+///
+/// `tofu apply PLAN` does not show its variables. But they were known when the plan was saved, and
+/// selected the plan's key. So the plan can confirm the key that keyhost's present values select.
+pub(super) fn of_plan(
+    providers: &KeyProviders<'_>,
+    tofu: Tofu<'_>,
+    addresses: &[Address],
+) -> Evidence {
+    let Some(address) = writer(providers, &TargetName::Plan) else {
+        return Proof::Absent.into();
+    };
+
+    // The plan says nothing about a variable that its own key does not depend on. Those from
+    // `var_files` are tolerated here, and weaken the proof below.
+    let plan_variables = selection::of(providers, slice::from_ref(&address)).variables;
+    let covers_variables = plain_variables(providers, addresses)
+        .iter()
+        .all(|name| plan_variables.contains(name) || is_set_by_location(providers.config(), name));
+    if !covers_variables {
+        return Proof::Absent.into();
+    }
+
+    let Some(plan) = saved_plan(tofu.module, tofu.command) else {
+        return Proof::Absent.into();
+    };
+    let Ok(changes) = plan_changes(providers, &address, plan) else {
+        return Proof::Unconfirmed.into();
+    };
+
+    // A plan for another backend decrypts too if the `var_files` select the state's key but not the
+    // plan's. It may also do so if the plan's block is opaque, and `for_write` tests only the
+    // state's.
+    let ignores_location = selection::of(providers, addresses)
+        .variables
+        .difference(&plan_variables)
+        .any(|name| is_set_by_location(providers.config(), name));
+    let is_plan_opaque = !blocks_of(providers).opaque_behind(&[address]).is_empty();
+    match Proof::for_write(providers, &changes) {
+        Proof::Confirms if ignores_location || is_plan_opaque => Proof::MerelyDecrypts.into(),
+        proof => proof.into(),
+    }
+}
+
+/// Decrypts a plan with the provider at `address`, and returns how its new key differs.
+fn plan_changes(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    mut plan: Envelope,
+) -> Result<Vec<String>> {
+    let (stored, _) = unwrap(plan.metadata);
+    let primary = &providers.config().target(&TargetName::Plan)?.methods[0].method;
+    let find = |address: &Address| shared_provider_key(providers, address, &stored);
+    method::open(providers.config(), primary, &mut plan.encrypted_data, &find)?;
+
+    let new = providers.session_key(address)?;
+    Ok(access_changes(&stored, &new.metadata))
+}
+
+/// What the state in `backend` shows about the key of a command. This runs `tofu state pull`.
+pub(super) fn of_state(
+    agent: &Agent,
+    unit: &Unit,
+    backend: &Backend,
+    environment: &Environment,
+    command: &CommandLine,
+) -> Evidence {
+    let workspace = &unit.workspace;
+    let lacks_key =
+        message!("the state of the workspace {workspace} does not have keyhost's key yet");
+    if backend.is_local() && !backend.has_local_state(workspace) {
+        return Proof::Absent.because(lacks_key);
+    }
+
+    let read = |module: &Module<'_>| read_with_own_key(module, workspace);
+    with_module(agent, unit, backend, environment, read)
+        .and_then(|read| match read {
+            PulledState::Decrypted(state, stored) => {
+                of_decrypted_state(agent, unit, command, &state, &stored)
+            }
+            PulledState::Garbled => Ok(Proof::Unconfirmed.because(message!(
+                "keyhost's key decrypts the state, but `tofu state pull` printed no valid state",
+                help = "if tofu is a wrapper, set KEYHOST_TOFU to the real program"
+            ))),
+            PulledState::Missing => Ok(Proof::Absent.because(lacks_key)),
+            PulledState::LacksKey => Ok(Proof::Unconfirmed.because(lacks_key)),
+        })
+        .unwrap_or_else(|error| Proof::Unexamined.because(error.explain()))
+}
+
+fn of_decrypted_state(
+    agent: &Agent,
+    unit: &Unit,
+    command: &CommandLine,
+    state: &StateContents,
+    stored: &StoredMetadata,
+) -> Result<Evidence> {
+    let workspace = &unit.workspace;
+    let session = agent.session(&unit.loaded);
+    let providers = session.providers();
+
+    // Only a command that stores data can change the readers. A `plan` without `-out` does not.
+    if let Some(address) = writer(providers, &TargetName::State)
+        && (command.stores_data() || copies_local_state(unit, command))
+    {
+        let changes = access_changes(stored, &agent.encryption_key(&session, &address)?.metadata);
+        let proof = Proof::for_write(providers, &changes);
+        // The proof is `Unconfirmed` or `OtherReaders`. This cause applies to both.
+        if has_recovery_identity(providers) {
+            return Ok(proof.because(message!(
+                "with --recovery-identity, keyhost cannot tell which key the state of the workspace {workspace} has"
+            )));
+        }
+        if !changes.is_empty() {
+            let cause = message!(
+                "the command would change who can read the state of the workspace {workspace}",
+                causes = changes
+            );
+            return Ok(proof.because(cause.nested()));
+        }
+    }
+
+    // `init` and `workspace new` can create an empty state, and rarely get the variables. Its key
+    // may thus be the wrong one, which matters if the command fills the state or plans to.
+    let adds_nothing = matches!(
+        command.words()[..],
+        ["destroy" | "force-unlock", ..] | ["state", "rm", ..]
+    );
+    let may_fill_state = command.plans_or_writes() && !adds_nothing;
+    if state.is_empty() && may_fill_state {
+        return Ok(Proof::Unconfirmed.because(message!(
+            "the state of the workspace {workspace} is empty, but already has keyhost's key",
+            help = "before you select another key, delete that state, for example with `tofu workspace delete`"
+        )));
+    }
+    Ok(Proof::for_read(providers).into())
+}
+
+/// Opens `backend` for a nested `tofu`. That gets the `environment` of the calling one, which has
+/// the backend's credentials.
+fn with_module<T>(
+    agent: &Agent,
+    unit: &Unit,
+    backend: &Backend,
+    environment: &Environment,
+    examine: impl FnOnce(&Module<'_>) -> Result<T>,
+) -> Result<T> {
+    // That `tofu` gets its key through a socket. An agent that handles a single call in its own
+    // process has none, so it starts a server for the duration of the read.
+    if agent.socket.get().is_none() {
+        let server = Server::start(Agent::new(agent.options.clone())?)?;
+        return with_module(server.agent(), unit, backend, environment, examine);
+    }
+
+    let encryption = match agent.callback_program.get() {
+        Some(program) => Encryption::new(program.clone()),
+        None => Encryption::with_current_exe()?,
+    };
+    let runner = Runner {
+        agent,
+        encryption,
+        migration: Migration::None,
+        program: None,
+        key_versions: CurrentVersions::default(),
+        first_keys: None,
+        has_dropped_migration: false,
+    };
+
+    let mut launch = Launch::direct(&runner);
+    launch.program = program::chosen(None, environment);
+    launch.environment = environment.clone();
+    let mut site = unit.site.clone();
+    site.backend = backend.clone();
+    site.next_backend = None;
+    examine(&Module::at(runner, Location::new(site), launch)?)
+}
+
+/// Runs `tofu state pull`. It has read-only access, so it requests no key to write with, and does
+/// not start the key check again.
+fn read_with_own_key(module: &Module<'_>, workspace: &str) -> Result<PulledState> {
+    let lock_timeout = Duration::ZERO;
+    let read = module.observe(
+        workspace,
+        &module.read_only(),
+        &["state", "pull"],
+        lock_timeout,
+    )?;
+
+    // A fallback may have decrypted the state, which shows nothing about the key that encrypts.
+    if let Some((_, is_primary)) = read.method
+        && is_primary
+    {
+        let output = &read.process.stdout;
+        let contents =
+            find_state(output).and_then(|state| serde_json::from_slice(&output[state]).ok());
+        return match contents {
+            Some(contents) => Ok(PulledState::Decrypted(contents, read.stored)),
+            None if read.process.succeeded => Ok(PulledState::Garbled),
+            None => Err(read.error("tofu failed to read the state").into()),
+        };
+    }
+    if read.has_no_state() {
+        return Ok(PulledState::Missing);
+    }
+
+    let is_read_without_key = read.process.succeeded || read.method.is_some();
+    if is_read_without_key || read.refusals.other_key || read.has_unencrypted_state() {
+        return Ok(PulledState::LacksKey);
+    }
+    // The backend or the key may be unavailable, and the state may well have that key.
+    Err(read.error("tofu failed to read the state").into())
+}

@@ -1,0 +1,571 @@
+//! Asks Terragrunt about its stacks and units, and how it would run `tofu` in them.
+//!
+//! Only Terragrunt knows a unit's backend, working directory and credentials. So keyhost runs it
+//! with a [*stand-in*](super::relay) for `tofu`, which relays each call to this process instead of
+//! running it. [`Terragrunt::render`] evaluates a unit, and [`Terragrunt::prepare`] records the
+//! call.
+//!
+//! keyhost then runs `tofu` itself. Running every command through Terragrunt would install
+//! providers, read the unit's dependencies each time, and select the unit's workspace in those
+//! dependencies too.
+
+use std::collections::BTreeMap;
+use std::ffi::{OsStr, OsString};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use keyhost_config::Context;
+use keyhost_config::states::Declaration;
+use keyhost_keys::agent::protocol::Payload;
+use keyhost_keys::error::tofu::command_failure;
+use keyhost_keys::error::{Error, Result, TofuError, failure};
+use keyhost_keys::paths::{canonical, shown};
+use keyhost_secrets::file;
+use keyhost_secrets::message::message;
+use keyhost_secrets::shown_text::sanitize;
+use memchr::memmem;
+use parking_lot::Mutex;
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::command::{self, start_quickly};
+use super::messages::{self, NO_OUTPUTS, NO_VALUES, NOT_INITIALIZED, UNKNOWN_VARIABLE};
+use super::module::Module;
+use super::process::{self, Finished};
+use super::relay::{Call, FINAL_CALL, PROGRAM, Relay};
+use super::{Launch, Runner};
+use crate::encryption::Access;
+use crate::state_resolution::caller::Caller;
+use crate::state_resolution::site;
+use crate::state_resolution::site::{Location, Site, StateVariables};
+use crate::state_resolution::tree::{STACK_DIRECTORY, STACK_FILE, UNIT_FILES};
+
+/// Terragrunt removes this file after it has initialized a unit whose source changed.
+const INIT_REQUIRED: &str = ".terragrunt-init-required";
+
+/// Terragrunt's environment variables, without their `TG_` or `TERRAGRUNT_` prefix, that keyhost
+/// removes.
+const IGNORED_SETTINGS: [&str; 12] = [
+    // These would select other units.
+    "ALL",
+    "CONFIG",
+    "FILTER",
+    "FILTER_AFFECTED",
+    "FILTERS_FILE",
+    "GRAPH",
+    "NO_STACK_GENERATE",
+    "WORKING_DIR",
+    // This would hide the `init` call.
+    "NO_AUTO_INIT",
+    // This would start a provider cache, although keyhost installs no providers.
+    "PROVIDER_CACHE",
+    // This would make `render` write a file in place of its output.
+    "RENDER_WRITE",
+    // This would change the backend.
+    "BACKEND_BOOTSTRAP",
+];
+
+const FIND: [&str; 4] = ["find", "--json", "--include", "--no-filters-file"];
+
+/// The maximum number of lines that an error quotes from Terragrunt.
+const MAXIMUM_LINES: usize = 4;
+
+/// The size limit for the Terragrunt files that keyhost reads.
+const MAXIMUM_FILE: usize = 16 << 20;
+
+/// Runs Terragrunt commands in one directory.
+pub(crate) struct Terragrunt<'a> {
+    runner: &'a Runner<'a>,
+    /// The absolute path with symbolic links unresolved, because Terragrunt derives the state's
+    /// location from it.
+    directory: PathBuf,
+}
+
+/// The result of evaluating a unit's configuration.
+pub(crate) struct Rendered {
+    /// The unit's `source`, if that is a local directory.
+    pub(crate) source: Option<PathBuf>,
+    program: OsString,
+    /// The `config` of a `remote_state` block for S3. With it, `status` checks whether Terragrunt
+    /// would find unencrypted outputs in the bucket.
+    bucket: Option<Value>,
+}
+
+/// A unit in the output of `terragrunt find`. Its paths are relative to the searched directory.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Listed {
+    pub(crate) path: PathBuf,
+    pub(crate) include: BTreeMap<String, PathBuf>,
+    pub(crate) dependencies: Vec<PathBuf>,
+    /// The files that the unit's configuration reads.
+    pub(crate) reading: Vec<PathBuf>,
+}
+
+/// How Terragrunt is run when a stand-in for `tofu` relays its calls to keyhost.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum RelayMode {
+    Render,
+    Init,
+    /// Runs `plan`, for a unit whose mock outputs are allowed only for planning.
+    Plan,
+    /// Like `Init`, but the real `tofu` handles every call except the unit's own final `init`. This
+    /// is for a dependency whose hooks run `tofu` themselves, and so need a real `init`.
+    InitWithDependencies,
+    /// Runs `terragrunt exec`, for a unit that `terragrunt run` excludes.
+    Exec,
+}
+
+/// The result of running Terragrunt with the stand-in for `tofu` that relays its calls to keyhost.
+struct Relayed {
+    finished: Finished,
+    /// The working directory and launch settings of the `tofu` call that keyhost asked Terragrunt
+    /// to make, which is marked with `FINAL_CALL`.
+    prepared: Option<(PathBuf, Launch)>,
+    /// The last failure to read a dependency's outputs. If Terragrunt fails, this is reported in
+    /// place of its own error.
+    cause: Option<Error>,
+}
+
+impl<'a> Terragrunt<'a> {
+    pub(crate) fn new(runner: &'a Runner<'a>, directory: PathBuf) -> Self {
+        Self { runner, directory }
+    }
+
+    /// Generates the units of a stack. Returns `false` if the stack is only a template: it needs
+    /// `values` that no other stack has supplied.
+    pub(crate) fn generate(&self) -> Result<bool> {
+        let finished = process::run(&mut self.command(&["stack", "generate"])?, Stdio::null())?;
+        if finished.succeeded {
+            return Ok(true);
+        }
+        if finished.failed_with(NO_VALUES) && self.lacks_values(&[STACK_FILE]) {
+            return Ok(false);
+        }
+        Err(self.error(&finished, "Terragrunt failed to generate the stack"))
+    }
+
+    /// Whether a unit below this directory includes this directory's `terragrunt.hcl`.
+    pub(crate) fn is_included(&self) -> Result<bool> {
+        let units = self.find(&mut self.command(&FIND)?)?;
+        let mut paths = units.iter().flat_map(|unit| unit.include.values());
+        Ok(paths.any(|path| {
+            let path = self.directory.join(path);
+            UNIT_FILES.iter().any(|name| path.ends_with(name))
+                && path.parent().map(canonical) == Some(canonical(&self.directory))
+        }))
+    }
+
+    /// Lists these units below `top` with their dependencies. Other units may run commands, so they
+    /// are evaluated only if one of these depends on them.
+    ///
+    /// A unit whose path could be taken for a filter expression is omitted. The caller treats its
+    /// dependencies as unknown.
+    pub(crate) fn list<'p>(
+        &self,
+        top: &Path,
+        units: impl Iterator<Item = &'p Path>,
+    ) -> Result<Vec<Listed>> {
+        let is_plain = |path: &&str| {
+            !path.contains("...")
+                && path
+                    .chars()
+                    .all(|c| c.is_alphanumeric() || "-_./".contains(c))
+        };
+        let filters: Vec<_> = units
+            .filter_map(Path::to_str)
+            .filter(is_plain)
+            .map(|path| format!("--filter=./{path}"))
+            .collect();
+        if filters.is_empty() {
+            return Ok(Vec::new());
+        }
+
+        let mut command = self.command(&FIND)?;
+        command.args(["--dependencies", "--reading", "--working-dir"]);
+        self.find(command.arg(top).args(filters))
+    }
+
+    fn find(&self, command: &mut Command) -> Result<Vec<Listed>> {
+        let finished = process::run(command, Stdio::piped())?;
+        json(&finished)
+            .and_then(|units| serde_json::from_value::<Option<_>>(units).ok())
+            .map(Option::unwrap_or_default)
+            .ok_or_else(|| self.error(&finished, "Terragrunt failed to list the units"))
+    }
+
+    /// Evaluates a unit. Returns `None` if it is a template, which works only with the `values` of
+    /// a stack.
+    pub(crate) fn render(&self, outputs: &Outputs) -> Result<Option<Rendered>> {
+        let environment = self.runner.agent().environment();
+        let named = environment
+            .get("TG_TF_PATH")
+            .or(environment.get("TERRAGRUNT_TFPATH"));
+        let program = named.map_or_else(|| self.runner.tofu(), OsString::from);
+
+        let Relayed {
+            finished, cause, ..
+        } = self.relayed(RelayMode::Render, &program, outputs)?;
+        if self.is_template(&finished)? {
+            return Ok(None);
+        }
+        let Some(config) = json(&finished) else {
+            return Err(cause.unwrap_or_else(|| {
+                self.error(&finished, "Terragrunt failed to evaluate the unit")
+            }));
+        };
+
+        // In `modules//app`, the `//` is an ordinary separator here, which gives the module itself.
+        let source = config["terraform"]["source"].as_str().and_then(|source| {
+            let path = source.strip_prefix("file://").unwrap_or(source);
+            fs::canonicalize(self.directory.join(path)).ok()
+        });
+
+        // As in Terragrunt, the environment overrides the unit's `terraform_binary`.
+        let program = match config["terraform_binary"].as_str() {
+            Some(own) if !own.is_empty() && named.is_none() => OsString::from(own),
+            _ => program,
+        };
+        // A relative path starts in the unit, but `tofu` will run in other directories.
+        let is_path = Path::new(&program).components().count() > 1;
+        let program = if is_path {
+            canonical(&self.directory).join(program).into()
+        } else {
+            program
+        };
+
+        let state = &config["remote_state"];
+        let bucket = (state["backend"] == "s3").then(|| state["config"].clone());
+        Ok(Some(Rendered {
+            source,
+            program,
+            bucket,
+        }))
+    }
+
+    /// Whether `render` failed because this unit, and not one of its dependencies, needs `values`.
+    fn is_template(&self, render: &Finished) -> Result<bool> {
+        if render.succeeded || !self.lacks_values(&UNIT_FILES) {
+            return Ok(false);
+        }
+
+        // This text also matches the start of `terragrunt.hcl.json`.
+        let directory = self.directory.display();
+        let own = format!("{UNKNOWN_VARIABLE} {directory}/terragrunt.hcl");
+        if render.failed_with(&own) && render.failed_with(NO_VALUES) {
+            return Ok(true);
+        }
+
+        // A template's dependencies can crash `render`. `hcl validate` skips them.
+        let report = process::run(&mut self.command(&["hcl", "validate"])?, Stdio::piped())?;
+        Ok(String::from_utf8_lossy(&report.stdout).contains(NO_VALUES))
+    }
+
+    /// Whether one of these files refers to `values`, and no stack has supplied them.
+    fn lacks_values(&self, names: &[&str]) -> bool {
+        let uses_values = names
+            .iter()
+            .flat_map(|name| file::read(&self.directory.join(name), MAXIMUM_FILE))
+            .any(|text| memmem::find(&text, b"values.").is_some());
+
+        uses_values
+            && !self.directory.join("terragrunt.values.hcl").exists()
+            && self.directory.iter().all(|part| part != STACK_DIRECTORY)
+    }
+
+    /// Has Terragrunt prepare a unit. Returns its working directory, and how `tofu` runs there.
+    ///
+    /// If a plain `init` does not reach the final call, there is one retry, in the [`RelayMode`]
+    /// that suits the outcome. A unit that would need two of those modes fails.
+    pub(crate) fn prepare(
+        &self,
+        rendered: &Rendered,
+        outputs: &Outputs,
+    ) -> Result<(PathBuf, Launch)> {
+        let run = |mode| self.relayed(mode, &rendered.program, outputs);
+        let mut result = run(RelayMode::Init)?;
+
+        let finished = &result.finished;
+        let retry = match &result.prepared {
+            Some(_) => None,
+            None if finished.failed_with(NO_OUTPUTS) => Some(RelayMode::Plan),
+            None if finished.failed_with(NOT_INITIALIZED) => Some(RelayMode::InitWithDependencies),
+            None if finished.succeeded => Some(RelayMode::Exec),
+            None => None,
+        };
+        if let Some(mode) = retry {
+            result = run(mode)?;
+        }
+
+        match (result.prepared, result.cause) {
+            (Some((working, launch)), _) => {
+                let bucket = rendered.bucket.clone();
+                Ok((working, Launch { bucket, ..launch }))
+            }
+            (None, Some(cause)) => Err(cause),
+            (None, None) => {
+                Err(self.error(&result.finished, "Terragrunt failed to prepare the unit"))
+            }
+        }
+    }
+
+    /// Runs Terragrunt with a stand-in for `tofu`, which relays each call to this process.
+    ///
+    /// Of the relayed calls, only `output` gets a real response, because Terragrunt needs the
+    /// outputs of dependencies. The others succeed without output, so that Terragrunt carries on
+    /// until the [`FINAL_CALL`], after which the stand-in kills it. With
+    /// [`RelayMode::InitWithDependencies`], only that call arrives here.
+    fn relayed(&self, mode: RelayMode, program: &OsStr, outputs: &Outputs) -> Result<Relayed> {
+        let relays_only_final_call = mode == RelayMode::InitWithDependencies;
+        let relay = Relay::new(&self.runner.encryption, relays_only_final_call)?;
+        let mut command = self.relayed_command(mode, program, &relay.program())?;
+
+        let mut inits = BTreeMap::new();
+        let mut markers = Vec::new();
+        let mut prepared = None;
+        let mut cause = None;
+        let finished = relay.run(&mut command, |call| {
+            // The arguments of `init` hold the backend settings for later calls in its directory.
+            // Before a `plan` or an `output`, they come from Terragrunt's automatic `init`.
+            if call.command.words().first() == Some(&"init") {
+                inits.insert(call.directory.clone(), call.command.clone());
+                let marker = call.directory.join(INIT_REQUIRED);
+                if marker.exists() {
+                    markers.push(marker);
+                }
+            }
+
+            let launch = Launch {
+                program: program.to_owned(),
+                environment: call.environment.clone(),
+                init: inits.get(&call.directory).cloned(),
+                bucket: None,
+            };
+            if call.is_final {
+                prepared = Some((call.directory, launch));
+            } else if call.command.words().first() == Some(&"output") {
+                return outputs.read(self.runner, &call, launch).map_err(|error| {
+                    // Terragrunt gets only the text. The error itself is kept for the user.
+                    let response = failure(&error);
+                    cause = Some(error);
+                    response
+                });
+            }
+            Ok(Payload::default())
+        });
+
+        restore_markers(&markers)?;
+
+        Ok(Relayed {
+            finished: finished?,
+            prepared,
+            cause,
+        })
+    }
+
+    fn relayed_command(
+        &self,
+        mode: RelayMode,
+        program: &OsStr,
+        stand_in: &Path,
+    ) -> Result<Command> {
+        let subcommand = match mode {
+            RelayMode::Render => "render",
+            RelayMode::Init | RelayMode::InitWithDependencies | RelayMode::Plan => "run",
+            RelayMode::Exec => "exec",
+        };
+        let mut command = self.command(&[subcommand])?;
+        command.arg("--tf-path").arg(stand_in);
+
+        match mode {
+            RelayMode::Render => command.arg("--json"),
+            RelayMode::Init | RelayMode::InitWithDependencies => {
+                command.args(["--", "init", FINAL_CALL])
+            }
+            RelayMode::Plan => command.args(["--", "plan", FINAL_CALL]),
+            RelayMode::Exec => command
+                .args(["--in-download-dir", "--"])
+                .arg(stand_in)
+                .arg(FINAL_CALL),
+        };
+
+        // The stand-in passes version queries, and calls that it does not relay, to `PROGRAM`. A
+        // unit can choose that with `terraform_binary`, so it is unknown until `render` has
+        // finished. Without it, the stand-in prints a fixed version.
+        if mode != RelayMode::Render {
+            command.env(PROGRAM, program);
+        }
+        Ok(command)
+    }
+
+    /// A Terragrunt command in this directory, under which any real `tofu` can only read states.
+    fn command(&self, subcommand: &[&str]) -> Result<Command> {
+        let runner = self.runner;
+        let agent = runner.agent();
+        let unit = agent.resolve(&agent.caller(&self.directory))?;
+        let encryption = runner
+            .encryption
+            .clone()
+            .access(Access::ReadOnly)
+            .migration(runner.migration.clone());
+
+        let is_ignored = |name: &str| {
+            name.strip_prefix("TG_")
+                .or(name.strip_prefix("TERRAGRUNT_"))
+                .is_some_and(|setting| IGNORED_SETTINGS.contains(&setting))
+        };
+        let environment = agent
+            .environment()
+            .iter()
+            .filter(|(name, _)| !name.to_str().is_some_and(is_ignored))
+            .collect();
+
+        let mut command = command::terragrunt(&environment, &self.directory);
+        runner.connect_to_agent(&mut command, &encryption, &unit, &self.directory)?;
+        // Without `PWD`, Terragrunt would see its directory with the symbolic links resolved.
+        command.env("PWD", &self.directory);
+        // Terragrunt is a Go program, which starts faster with less garbage collection.
+        start_quickly(&mut command);
+
+        // A `.terragrunt-filters` file could hide units.
+        command
+            .env("TG_NO_FILTERS_FILE", "true")
+            .args(subcommand)
+            .args(["--non-interactive", "--no-color"])
+            .args(["--log-level=error", "--log-custom-format=%msg"]);
+        Ok(command)
+    }
+
+    fn error(&self, finished: &Finished, summary: &'static str) -> Error {
+        // keyhost needs Terragrunt 1.0, but spends a process on that check only after a failure.
+        if let Some(line) = self.outdated_version() {
+            return TofuError::OldTerragrunt(line).into();
+        }
+
+        match finished.error(summary) {
+            TofuError::Failed { diagnostic, .. } => {
+                command_failure(summary, shorten(&diagnostic)).into()
+            }
+            error => error.into(),
+        }
+    }
+
+    /// The output of `terragrunt --version`, if it names a release before 1.0. It runs in this
+    /// directory, for which a version manager may select its own release.
+    fn outdated_version(&self) -> Option<String> {
+        let mut command = command::terragrunt(self.runner.agent().environment(), &self.directory);
+        let finished = process::run(command.arg("--version"), Stdio::piped()).ok()?;
+        let output = String::from_utf8_lossy(&finished.stdout);
+        let line = output.trim();
+
+        let (major, _) = messages::version(line, "terragrunt version ")?;
+        (major == 0).then(|| sanitize(line))
+    }
+}
+
+/// Restores the [`INIT_REQUIRED`] files that Terragrunt removed. The stand-in intercepted `init`, so
+/// those units are still not initialized.
+fn restore_markers(markers: &[PathBuf]) -> Result<()> {
+    for path in markers {
+        fs::write(path, "").map_err(|error| {
+            let cause = message!(
+                "{}: {error}",
+                shown(path),
+                help = "run `terragrunt init` in that unit"
+            );
+            command_failure("failed to mark a unit as not initialized", cause)
+        })?;
+    }
+    Ok(())
+}
+
+/// Parses the JSON value that ends the output. `run_cmd` and hooks can print lines before it.
+pub(crate) fn json(finished: &Finished) -> Option<Value> {
+    if !finished.succeeded {
+        return None;
+    }
+
+    let text = str::from_utf8(&finished.stdout).ok()?;
+    text.rmatch_indices('\n')
+        .map(|(position, _)| position + 1)
+        .chain([0])
+        .find_map(|start| serde_json::from_str(&text[start..]).ok())
+}
+
+/// Terragrunt prints each error in full, often twice, and then lists them. This keeps the first
+/// line of each distinct item of that list. Without a list, it keeps the first error.
+fn shorten(diagnostic: &str) -> String {
+    let lines = || diagnostic.lines().map(str::trim);
+    let list = lines().skip_while(|line| !line.ends_with(" occurred:"));
+    let mut kept = Vec::new();
+    for item in list.filter_map(|line| line.strip_prefix("* ")) {
+        if !kept.contains(&item) {
+            kept.push(item);
+        }
+    }
+
+    if kept.is_empty() {
+        kept.extend(lines());
+    } else {
+        // A hook or `run_cmd` says why it failed before Terragrunt does.
+        let before = lines()
+            .take_while(|line| !line.starts_with("Error: ") && !line.ends_with(" occurred:"))
+            .take(MAXIMUM_LINES / 2);
+        kept = before.chain(kept).collect();
+    }
+
+    kept.truncate(MAXIMUM_LINES);
+    process::quoted(&kept).to_string()
+}
+
+/// The outputs that were read so far, by their backend's settings and their workspace. Units that
+/// depend on the same state share its outputs, unless the backend lacks a required setting.
+#[derive(Default)]
+pub(crate) struct Outputs(Mutex<BTreeMap<String, Payload>>);
+
+impl Outputs {
+    /// Responds to a call of `tofu output -json`, by reading the dependency's state.
+    pub(super) fn read(&self, runner: &Runner<'_>, call: &Call, launch: Launch) -> Result<Payload> {
+        let lookup = &runner.agent().resolver.lookup;
+        let caller = Caller::new(&call.environment, &call.directory).running(call.command.clone());
+        let mut site = Site::of(lookup, &caller)?;
+
+        // keyhost's stand-in for `tofu` intercepted Terragrunt's `init` call, so no backend was
+        // saved. Evaluate the backend from that call's arguments alone, without a declaration from
+        // a `states` block. Which declared `var_files` apply depends on the backend, so redo that
+        // too.
+        if let Some(init) = &launch.init {
+            let module = site::ModuleInputs {
+                source: site.source(),
+                working: &site.working,
+                context: &Context::default(),
+                inputs: &call.environment.inputs(),
+                init,
+            };
+            let (backend, _) = module.backend(&Declaration::default())?;
+            let declared = lookup.declared(site.source())?.locations;
+            site.variables = StateVariables::of(&module, &declared, Some(&backend))?;
+            site.backend = backend;
+        }
+
+        let backend = &site.backend;
+        let workspace = caller.workspace();
+        let place = backend.describe(workspace, &call.environment);
+        let key = format!("{place} {workspace} {:?}", backend.settings);
+
+        // Cached outputs are not used for a partial backend, because the environment supplies its
+        // missing settings and can differ between units. Caching its outputs does no harm, because
+        // a backend that has those settings has another `key`.
+        if backend.missing.is_none()
+            && let Some(outputs) = self.0.lock().get(&key)
+        {
+            return Ok(outputs.clone());
+        }
+
+        let outputs =
+            Module::at(runner.clone(), Location::new(site), launch)?.outputs(workspace)?;
+        self.0.lock().insert(key, outputs.clone());
+        Ok(outputs)
+    }
+}

@@ -1,0 +1,8 @@
+//! Keeps a program from writing an unencrypted state, and explains why `tofu` failed.
+
+pub mod bypass;
+pub mod diagnosis;
+pub mod guard;
+pub mod leftovers;
+
+mod remote;

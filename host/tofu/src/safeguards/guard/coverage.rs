@@ -1,0 +1,116 @@
+//! Finds the modules, Terragrunt units and stacks that need a guard, without a key or a program.
+//!
+//! A directory is *covered* if its `keyhost.hcl` encrypts states, and does not exclude it. A module
+//! without a backend or a state may be a new root module, so it counts unless a `source` names it.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use keyhost_config::inputs::Inputs;
+use keyhost_config::module::guard_files;
+use keyhost_config::target::TargetName;
+use keyhost_config::workspace;
+use keyhost_secrets::message::{Explain, Message};
+
+use super::Unguarded;
+use super::unguarded::has_own_method;
+use crate::encryption::is_unencrypted;
+use crate::inventory::discovery::{Candidate, Found, search};
+use crate::inventory::root_modules::{roots_among, sources, unused_among};
+use crate::state_resolution::environment::Environment;
+use crate::state_resolution::lookup::Lookup;
+use crate::state_resolution::standalone::load::load_nested_config;
+use crate::state_resolution::tree::STACK_DIRECTORY;
+
+/// The covered directories in and below one directory.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct Coverage {
+    /// The modules and units, each with its configuration.
+    pub modules: BTreeMap<PathBuf, PathBuf>,
+    /// The Terragrunt stacks, whose units are generated.
+    pub stacks: Vec<PathBuf>,
+    /// Why some directories could not be examined.
+    pub failures: Vec<Message>,
+}
+
+impl Coverage {
+    /// Searches `directory`. If `is_named`, `config` applies to every module. Otherwise it need not
+    /// exist, and only ends the search for each module's configuration outside Git.
+    pub fn search(directory: &Path, config: &Path, is_named: bool) -> Self {
+        let lookup = Lookup::new(Environment::current(), Some(config), !is_named);
+        let mut found = search(&lookup, directory);
+        // A stack's units get their guards from their sources.
+        found.retain(|path, _| path.iter().all(|part| part != STACK_DIRECTORY));
+        let roots = roots_among(&found, &lookup.environment);
+        let unused = unused_among(&found, &lookup.environment, directory);
+
+        let mut coverage = Self::default();
+        let mut encrypting = BTreeMap::new();
+        for (path, result) in found {
+            let candidate = match result {
+                Found::Directory(candidate) => candidate,
+                // The path of a mistyped declaration does not exist, and so has no state.
+                Found::Failed(error) if path.exists() => {
+                    coverage.failures.push(error.explain());
+                    continue;
+                }
+                Found::Failed(_) | Found::Skipped(_) => continue,
+            };
+
+            let config = match lookup.state_config(&candidate.source, None) {
+                Ok(Some(config)) => config,
+                Ok(None) => continue,
+                Err(error) => {
+                    coverage.failures.push(error.explain());
+                    continue;
+                }
+            };
+            if !*encrypting
+                .entry(config.clone())
+                .or_insert_with(|| encrypts(&config))
+            {
+                continue;
+            }
+
+            if candidate.listing.is_stack() {
+                coverage.stacks.push(path.clone());
+            }
+            // A user may have guarded a source, so that Terragrunt copies the guard into its units.
+            let has_guard = !guard_files(&path).is_empty();
+            let may_have_state = roots.contains(&path) || unused.contains(&path);
+            if has_guard || may_have_state && !runs_encrypted_source(&candidate) {
+                coverage.modules.insert(path, config);
+            }
+        }
+        coverage
+    }
+
+    /// The covered directories in which a state could be written unencrypted.
+    pub fn unguarded(&self) -> Vec<Unguarded> {
+        let modules = self
+            .modules
+            .keys()
+            .flat_map(|path| Unguarded::of_module(path));
+        let stacks = self
+            .stacks
+            .iter()
+            .flat_map(|path| Unguarded::of_stack(path));
+        modules.chain(stacks).collect()
+    }
+}
+
+/// Whether a configuration encrypts states. One that does not load is assumed to.
+fn encrypts(config: &Path) -> bool {
+    let state = TargetName::State;
+    match load_nested_config(config, &Inputs::default(), workspace::DEFAULT) {
+        Ok(config) => config.has_target(&state) && !is_unencrypted(&config, &state),
+        Err(_) => true,
+    }
+}
+
+/// Whether this is a unit whose source has its own `encryption` block, which a guard would override.
+fn runs_encrypted_source(candidate: &Candidate) -> bool {
+    candidate.listing.is_unit()
+        && matches!(&sources(&candidate.listing)[..], [Some(source)] if has_own_method(source))
+}

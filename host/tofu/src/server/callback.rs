@@ -1,0 +1,183 @@
+//! The process that `tofu` starts for an external key provider or method.
+//!
+//! The generated `TF_ENCRYPTION` makes `tofu` run keyhost with a [`Callback`] on its command line.
+//! This process speaks OpenTofu's protocol on its standard streams: it prints a header, reads one
+//! JSON request, and prints the answer. It gets that answer from the agent of `keyhost exec`, or
+//! works it out itself if no agent serves it.
+//!
+//! The call's [`Role`] says what kind of program `tofu` takes this process for:
+//!
+//! - `Decrypt` and `Encrypt` are the commands of an external *method*, and get a state or plan.
+//!   `Encrypt` exists to refuse a write, so it always ends in an error.
+//! - `Relay` is not a call from `tofu` at all. See [`Callback::respond`].
+//! - Every other role is an external *key provider*, which gets stored metadata and returns keys.
+
+use std::io::{Read, Write};
+use std::path::Path;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use keyhost_keys::agent::protocol::{
+    HexKey, MAXIMUM_SIZE, Operation, Payload, Response, unexpected_response,
+};
+use keyhost_keys::agent::{Client, calling_as, protocol, send};
+use keyhost_keys::error::{Result, failure, plain_failure};
+use keyhost_keys::external_key_provider;
+use keyhost_keys::external_key_provider::read_request;
+use keyhost_keys::key_provider::metadata::StoredMetadata;
+use keyhost_keys::key_provider::output::Output;
+use keyhost_secrets::file;
+use keyhost_secrets::secret::KeyPair;
+use serde::Deserialize;
+use zeroize::Zeroizing;
+
+use crate::agent::Agent;
+use crate::agent::protocol::{AgentRequest, Callback, Role};
+use crate::request::call::call_directly;
+use crate::request::resolve::explain_outdated;
+use crate::runner::relay;
+use crate::state_resolution::caller::Caller;
+use crate::state_resolution::environment::Environment;
+
+const METHOD_HEADER: &str = "{\"magic\":\"OpenTofu-External-Encryption-Method\",\"version\":1}\n";
+
+impl Callback {
+    /// Relays the call to the server that the environment names. If that server has stopped or
+    /// declines, this process handles the call itself, with the agent that `new_agent` creates from
+    /// the configuration's path.
+    ///
+    /// # Errors
+    /// If the key cannot be provided. The caller should print the error on standard error and exit
+    /// with a failure.
+    pub fn respond(
+        &self,
+        input: impl Read,
+        mut output: impl Write,
+        new_agent: impl FnOnce(&Path) -> Result<Agent>,
+    ) -> Result<()> {
+        // To find a unit's backend, keyhost has Terragrunt run this program in place of `tofu`.
+        // That call has its own socket, and OpenTofu's protocol does not apply to it.
+        if let Role::Relay(socket) = &self.call.role {
+            return print(&mut output, &relay::send(socket)?);
+        }
+
+        let (stored, mut payload) = self.read_call(input, &mut output)?;
+        let response = self.forward(stored, &mut payload, new_agent)?;
+        print_response(&mut output, response, &payload)
+    }
+
+    /// The header is printed first, because `tofu` shows why a program failed only if it has seen
+    /// the header.
+    fn read_call(
+        &self,
+        input: impl Read,
+        output: &mut impl Write,
+    ) -> Result<(Option<StoredMetadata>, Payload)> {
+        if matches!(self.call.role, Role::Decrypt | Role::Encrypt) {
+            print(output, METHOD_HEADER.as_bytes())?;
+            return Ok((None, read_payload(input)?));
+        }
+
+        print(output, external_key_provider::HEADER.as_bytes())?;
+        let stored = match read_request(input) {
+            Ok(purpose) => purpose.stored().cloned(),
+            // These two providers recover no key. They only pass the metadata on, as an extra
+            // candidate for decryption, and another program may have stored its own data under the
+            // same metadata key. So unreadable metadata is ignored.
+            Err(_) if matches!(self.call.role, Role::Copy | Role::Record) => None,
+            Err(error) => return Err(failure(error)),
+        };
+        Ok((stored, Payload::default()))
+    }
+
+    /// For [`Response::Plaintext`], this replaces the ciphertext in `payload` with the plaintext. A
+    /// server that does not handle the call leaves `payload` unchanged.
+    fn forward(
+        &self,
+        stored: Option<StoredMetadata>,
+        payload: &mut Payload,
+        new_agent: impl FnOnce(&Path) -> Result<Agent>,
+    ) -> Result<Response> {
+        let operation = Operation::Tofu(self.call.clone(), stored.clone());
+
+        // The agent compares `tofu`'s environment with its own, and takes from it the credentials for
+        // examining a backend.
+        let response = match Client::from_environment(&self.config) {
+            Some(client) => {
+                let environment = Environment::current();
+                let caller = Caller::started_by_tofu(&environment).with_environment(&environment);
+                send(&calling_as(client, &caller), operation, payload)?
+            }
+            None => None,
+        };
+
+        let call_directly =
+            || call_directly(&new_agent(&self.config)?, &self.call, stored, payload);
+        match response {
+            // `file` changed after `keyhost exec` started, which may be why this process fails too.
+            Some(Response::Outdated(file)) => {
+                call_directly().map_err(|error| explain_outdated(&error, file.as_ref()))
+            }
+            Some(response) => Ok(response),
+            // There is no server, or it has stopped or declined.
+            None => call_directly(),
+        }
+    }
+}
+
+/// Runs `data` through the parsers between `tofu` and the agent, for fuzzing. `read_request`
+/// has its own fuzz target.
+pub fn parse_messages(data: &[u8]) {
+    let _ = String::from_utf8_lossy(data).parse::<Callback>();
+    let _ = read_payload(data);
+    let _ = protocol::read::<AgentRequest>(data);
+    let _ = protocol::read::<Response>(data);
+    let _ = protocol::read::<relay::Message>(data);
+}
+
+fn print_response(output: &mut impl Write, response: Response, payload: &[u8]) -> Result<()> {
+    match response {
+        Response::KeyPair {
+            encryption,
+            decryption,
+            metadata,
+        } => {
+            let keys = KeyPair {
+                encryption_key: encryption.decode()?,
+                decryption_key: decryption.map(HexKey::decode).transpose()?,
+            };
+            let answer =
+                external_key_provider::answer(Output { keys, metadata }).map_err(plain_failure)?;
+            print(output, &answer)
+        }
+        Response::Plaintext => {
+            print(output, b"{\"payload\":\"")?;
+            print(output, Zeroizing::new(STANDARD.encode(payload)).as_bytes())?;
+            print(output, b"\"}\n")
+        }
+        _ => Err(unexpected_response()),
+    }
+}
+
+fn print(output: &mut impl Write, bytes: &[u8]) -> Result<()> {
+    output
+        .write_all(bytes)
+        .and_then(|()| output.flush())
+        .map_err(|error| failure(format!("failed to respond to tofu: {error}")))
+}
+
+fn read_payload(input: impl Read) -> Result<Payload> {
+    #[derive(Deserialize)]
+    struct Input<'a> {
+        payload: &'a str,
+    }
+
+    let bytes = file::read_from(input, MAXIMUM_SIZE)
+        .map_err(|error| failure(format!("failed to read the data from tofu: {error}")))?;
+
+    serde_json::from_slice::<Input<'_>>(&bytes)
+        .ok()
+        .and_then(|input| STANDARD.decode(input.payload).ok())
+        .map(Payload::new)
+        .ok_or_else(|| failure("expected a JSON object with a base64 `payload` from tofu"))
+}

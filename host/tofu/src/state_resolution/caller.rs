@@ -1,0 +1,139 @@
+//! The process for which a configuration is resolved.
+
+use std::ffi::OsString;
+use std::fs;
+use std::os::unix::process::parent_id;
+use std::path::{Path, PathBuf};
+
+use keyhost_config::inputs::TF_ENCRYPTION;
+use keyhost_config::workspace;
+use keyhost_keys::paths::canonical;
+use serde::{Deserialize, Serialize};
+use zeroize::Zeroizing;
+
+use super::command_line::CommandLine;
+use super::download::is_in_shared_download;
+use super::environment::Environment;
+use super::program;
+
+/// A process that needs a key. The default value represents a process that works on no module.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Caller {
+    /// The working directory. Unlike a `PathBuf`, an `OsString` can be serialized when it is not
+    /// UTF-8.
+    directory: OsString,
+    pub(crate) workspace: Option<String>,
+    /// The process's `KEYHOST_VAR_` variables.
+    pub(crate) variables: Vec<(String, Zeroizing<String>)>,
+    data_directory: OsString,
+    pub(crate) command: CommandLine,
+    /// The `TF_VAR_` variables of a `tofu init`, which evaluates its backend with them.
+    pub(super) init_variables: Option<Vec<(String, Zeroizing<String>)>>,
+    /// See [`is_in_shared_download`].
+    pub(super) is_in_shared_download: bool,
+    /// Whether `tofu` started the process.
+    pub(crate) is_tofu: bool,
+    /// The process's environment, if its inputs are to be compared with the agent's.
+    pub(crate) environment: Option<Environment>,
+}
+
+impl Caller {
+    /// A process with this environment that runs in `directory`.
+    pub(crate) fn new(environment: &Environment, directory: &Path) -> Self {
+        let directory = canonical(directory);
+        let variables = environment.inputs().environment.into_iter();
+        Self {
+            workspace: Some(environment.workspace(&directory)),
+            variables: variables
+                .map(|(name, value)| (name, value.into()))
+                .collect(),
+            data_directory: environment.data_directory(&directory).into(),
+            is_in_shared_download: is_in_shared_download(&directory, environment),
+            directory: directory.into(),
+            ..Self::default()
+        }
+    }
+
+    /// This process, which `tofu` started.
+    pub(crate) fn started_by_tofu(environment: &Environment) -> Self {
+        let mut caller =
+            Self::new(environment, Path::new("")).running(CommandLine::of_tofu(environment));
+        if caller.command.words().first() == Some(&"init") {
+            let variables = environment.inputs().module_environment.into_iter();
+            caller.init_variables = Some(
+                variables
+                    .map(|(name, value)| (name, value.into()))
+                    .collect(),
+            );
+        }
+
+        Self {
+            is_tofu: true,
+            ..caller
+        }
+    }
+
+    /// Adds this process's environment. It names the `tofu` that started the process, which may not
+    /// be in `PATH`.
+    #[must_use]
+    pub(crate) fn with_environment(mut self, environment: &Environment) -> Self {
+        let tofu = fs::read_link(format!("/proc/{}/exe", parent_id()))
+            .ok()
+            .filter(|parent| program::is_named_tofu(parent))
+            .map(|path| (program::VARIABLE.into(), path.into()));
+        let others = environment.iter().filter(|(name, _)| name != TF_ENCRYPTION);
+
+        self.environment = Some(tofu.into_iter().chain(others).collect());
+        self
+    }
+
+    #[must_use]
+    pub(crate) fn in_workspace(mut self, name: &str) -> Self {
+        self.workspace = Some(name.to_owned());
+        self
+    }
+
+    #[must_use]
+    pub(crate) fn running(self, command: CommandLine) -> Self {
+        Self { command, ..self }
+    }
+
+    /// The same caller with each of the [readings](CommandLine::readings) of its command.
+    pub(crate) fn readings(&self) -> impl Iterator<Item = Self> {
+        self.command
+            .readings()
+            .into_iter()
+            .map(|command| self.clone().running(command))
+    }
+
+    /// A caller with only this one's workspace and variables, for requesting a configuration's keys
+    /// independently of any module.
+    #[must_use]
+    pub(crate) fn without_module(self) -> Self {
+        Self {
+            workspace: self.workspace,
+            variables: self.variables,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn has_module(&self) -> bool {
+        !self.directory.is_empty()
+    }
+
+    pub(crate) fn directory(&self) -> &Path {
+        Path::new(&self.directory)
+    }
+
+    pub(crate) fn data_directory(&self) -> PathBuf {
+        if self.data_directory.is_empty() {
+            Environment::default().data_directory(self.directory())
+        } else {
+            self.data_directory.clone().into()
+        }
+    }
+
+    pub(crate) fn workspace(&self) -> &str {
+        self.workspace.as_deref().unwrap_or(workspace::DEFAULT)
+    }
+}

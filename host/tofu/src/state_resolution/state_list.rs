@@ -1,0 +1,313 @@
+//! **Rule 5: a team key lists the states that it protects.**
+//!
+//! `team retire` and `status --check --without` promise that a removed member reads nothing. No
+//! search can find every state, but a write knows where it goes. So each write records its
+//! location, in a committed file beside the key file, and those checks must reach every line.
+//!
+//! `keyhost.team.states` belongs to `keyhost.team`. A line has a module, and the digest of a
+//! [`Destination`]. The digest alone identifies the location, so a module with a remote backend can
+//! move without a change. A key file from before these lists has none, until `keyhost init` creates it.
+
+mod destination;
+mod server;
+mod text;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io::{self, Write};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use keyhost_config::paths::{as_stored, composed};
+use keyhost_keys::error::{Error, Result, UnitError};
+use keyhost_keys::paths::{canonical, directory_of, is_absent, repository, shown, target};
+use keyhost_keys::team::STATES_EXTENSION;
+use keyhost_secrets::file;
+use keyhost_secrets::message::{Message, command, message};
+use parking_lot::Mutex;
+use tempfile::NamedTempFile;
+use zeroize::Zeroizing;
+
+use super::tree::{Listing, Tree};
+
+pub(crate) use destination::Destination;
+pub(crate) use text::{Conflicts, Record, Text};
+
+/// In bytes, which is room for about 100,000 lines.
+const MAXIMUM_SIZE: usize = 8 << 20;
+
+const HEADER: &str = "# The locations of the states that the key file protects. keyhost adds the lines. Commit this file.\n";
+
+pub(crate) struct StateList {
+    /// An absolute path.
+    pub(crate) path: PathBuf,
+    directory: PathBuf,
+    pub(crate) text: Text,
+}
+
+impl StateList {
+    pub(crate) fn path_of(key_file: &Path) -> PathBuf {
+        target(key_file).with_added_extension(STATES_EXTENSION)
+    }
+
+    /// `None` if the key file has no list.
+    pub(crate) fn read(key_file: &Path) -> Result<Option<Self>> {
+        let path = Self::path_of(key_file);
+        read_bytes(&path)?
+            .map(|bytes| Self::parse(&path, &bytes, Conflicts::Refuse))
+            .transpose()
+    }
+
+    /// Like [`Self::read`], for a check that cannot pass without a list.
+    pub(crate) fn require(key_file: &Path) -> Result<Self> {
+        Self::read(key_file)?.ok_or_else(|| missing(key_file))
+    }
+
+    pub(crate) fn parse(path: &Path, bytes: &[u8], conflicts: Conflicts) -> Result<Self> {
+        let name = shown(path);
+        let decoded = keyhost_secrets::text::decode(bytes)
+            .map_err(|error| refused(message!("cannot read {name}", cause = error)))?;
+        let text = Text::parse(&decoded, conflicts)
+            .map_err(|error| refused(message!("{name}", then = error)))?;
+
+        Ok(Self {
+            path: path.to_owned(),
+            directory: directory_of(path),
+            text,
+        })
+    }
+
+    /// Keeps an existing list, whose states may still have the key file that a new one replaces.
+    pub(crate) fn create(key_file: &Path) -> Result<()> {
+        let path = Self::path_of(key_file);
+        if path.exists() {
+            return Ok(());
+        }
+
+        let written = File::create_new(&path).and_then(|mut new| new.write_all(HEADER.as_bytes()));
+        written.map_err(|error| unwritable(&path, &error))
+    }
+
+    /// Applies `change` to an existing list. Returns whether that changed the file. Other processes
+    /// and threads wait their turn, as Terragrunt's parallel units must.
+    pub(crate) fn edit(
+        key_file: &Path,
+        conflicts: Conflicts,
+        change: impl FnOnce(&mut Self),
+    ) -> Result<bool> {
+        let path = Self::path_of(key_file);
+        let failed = |error: io::Error| unwritable(&path, &error);
+
+        let locked = lock(&path).map_err(failed)?;
+        let bytes = file::read_open(&locked, MAXIMUM_SIZE).map_err(failed)?;
+        let mut list = Self::parse(&path, &bytes, conflicts)?;
+        let before = Self::parse(&path, &bytes, Conflicts::Refuse).ok();
+
+        change(&mut list);
+        if before.is_some_and(|before| before.text == list.text) {
+            return Ok(false);
+        }
+
+        replace(&canonical(&path), &locked, &list.text.to_string()).map_err(failed)?;
+        Ok(true)
+    }
+
+    /// Whether the module needs no line, because it is in another repository than the list, or has
+    /// one with `*`.
+    pub(crate) fn exempts(&self, destination: &Destination) -> bool {
+        let module = destination.module(&self.directory);
+        let is_wildcard = |record: &Record| record.digest.is_none() && record.module == module;
+
+        repository(&self.directory).is_some_and(|top| !destination.source.starts_with(top))
+            || self.text.records().any(is_wildcard)
+    }
+
+    pub(crate) fn has(&self, destination: &Destination) -> bool {
+        let digest = self.record(destination).digest;
+        self.text.records().any(|record| record.digest == digest)
+    }
+
+    /// The line for a location.
+    pub(crate) fn record(&self, destination: &Destination) -> Record {
+        let module = destination.module(&self.directory);
+        Record {
+            digest: Some(destination.digest(&self.directory, &module)),
+            module,
+        }
+    }
+
+    /// Adds a location. Its line replaces the one that the module had before it was moved.
+    pub(crate) fn add(&mut self, destination: &Destination) {
+        if self.exempts(destination) {
+            return;
+        }
+
+        let moved = self.line_before_move(destination);
+        self.text.remove(|record| Some(record) == moved.as_ref());
+        if !self.has(destination) {
+            self.text.insert(self.record(destination));
+        }
+    }
+
+    /// The line that a location had in a module that is now missing.
+    pub(crate) fn line_before_move(&self, destination: &Destination) -> Option<Record> {
+        // Every module has the same default local location. Only one that has brought its state
+        // along can be taken for a missing module.
+        let new = self.record(destination);
+        let has_brought_state = !destination.backend.existing_local_states().is_empty();
+        let is_listed = self.has(destination);
+        let is_same_location = |old: &Record| {
+            old.digest == new.digest
+                || !is_listed
+                    && has_brought_state
+                    && old.digest == Some(destination.digest(&self.directory, &old.module))
+        };
+        self.text
+            .records()
+            .find(|old| is_same_location(old) && !self.has_module(old))
+            .cloned()
+    }
+
+    pub(crate) fn remove(&mut self, destination: &Destination) {
+        let digest = self.record(destination).digest;
+        self.text.remove(|record| record.digest == digest);
+    }
+
+    /// The absolute directory of a line's module.
+    pub(crate) fn module_of(&self, record: &Record) -> PathBuf {
+        let module = as_stored(&self.directory, &composed(record.module.as_ref()));
+        canonical(&self.directory.join(module))
+    }
+
+    /// Git leaves a moved module's directory behind if it has ignored files.
+    pub(crate) fn has_module(&self, record: &Record) -> bool {
+        match Listing::read(&self.module_of(record)) {
+            Ok(listing) => listing.is_module() || listing.is_unit(),
+            Err(error) => !is_absent(&error),
+        }
+    }
+}
+
+/// The lists in a tree. A key file can have any name, so they are recognized by their contents.
+pub(crate) fn lists_in(tree: &Tree) -> impl Iterator<Item = PathBuf> {
+    tree.files(|name| Path::new(name).extension() == Some(STATES_EXTENSION.as_ref()))
+        .filter(|path| may_be_list(path))
+}
+
+/// The files in a tree that are named `*.team`, or that have a list.
+pub(crate) fn key_files_in(tree: &Tree) -> BTreeSet<PathBuf> {
+    let listed = lists_in(tree).map(|list| list.with_extension(""));
+    let named = tree.files(|name| name.ends_with(".team"));
+    named.chain(listed.filter(|path| path.is_file())).collect()
+}
+
+/// An unreadable file counts, so that the check which needs it fails.
+pub(crate) fn may_be_list(path: &Path) -> bool {
+    match file::read(path, MAXIMUM_SIZE) {
+        Ok(bytes) => is_list(&bytes),
+        Err(error) => !is_absent(&error) && error.kind() != io::ErrorKind::FileTooLarge,
+    }
+}
+
+/// Whether any line is the header or a location. Other programs may use the same extension.
+pub(crate) fn is_list(bytes: &[u8]) -> bool {
+    let is_known = |line: &str| line == HEADER.trim_end() || Record::parse(line).is_some();
+    keyhost_secrets::text::decode(bytes)
+        .is_ok_and(|text| text.split(['\r', '\n']).map(str::trim).any(is_known))
+}
+
+/// The lists that a command has read. It asks once for each state, and a list has a line for each
+/// state, so a list is parsed only if it changes.
+#[derive(Default)]
+pub(crate) struct ParsedLists(Mutex<BTreeMap<PathBuf, ParsedList>>);
+
+struct ParsedList {
+    bytes: Zeroizing<Vec<u8>>,
+    list: Arc<StateList>,
+}
+
+impl ParsedLists {
+    /// Like [`StateList::read`].
+    pub(crate) fn read(&self, key_file: &Path) -> Result<Option<Arc<StateList>>> {
+        let path = StateList::path_of(key_file);
+        let Some(bytes) = read_bytes(&path)? else {
+            return Ok(None);
+        };
+
+        let mut parsed = self.0.lock();
+        if let Some(known) = parsed.get(&path).filter(|known| known.bytes == bytes) {
+            return Ok(Some(Arc::clone(&known.list)));
+        }
+        let list = Arc::new(StateList::parse(&path, &bytes, Conflicts::Refuse)?);
+        let known = ParsedList {
+            bytes,
+            list: Arc::clone(&list),
+        };
+        parsed.insert(path, known);
+        Ok(Some(list))
+    }
+
+    /// Like [`StateList::require`].
+    pub(crate) fn require(&self, key_file: &Path) -> Result<Arc<StateList>> {
+        self.read(key_file)?.ok_or_else(|| missing(key_file))
+    }
+}
+
+fn read_bytes(path: &Path) -> Result<Option<Zeroizing<Vec<u8>>>> {
+    match file::read(path, MAXIMUM_SIZE) {
+        Ok(bytes) => Ok(Some(bytes)),
+        Err(error) if is_absent(&error) => Ok(None),
+        Err(error) => Err(refused(message!(
+            "cannot read {}",
+            shown(path),
+            cause = error
+        ))),
+    }
+}
+
+fn missing(key_file: &Path) -> Error {
+    refused(message!(
+        "{} has no list of its states",
+        shown(key_file),
+        help = "run `{}` at the root of the repository, and commit the files that it writes",
+        command!("init")
+    ))
+}
+
+pub(crate) fn refused(message: Message) -> Error {
+    UnitError::StateList(message).into()
+}
+
+fn unwritable(path: &Path, error: &io::Error) -> Error {
+    refused(message!("cannot write {}: {error}", shown(path)))
+}
+
+fn lock(path: &Path) -> io::Result<File> {
+    loop {
+        let file = File::options().read(true).write(true).open(path)?;
+        file.lock()?;
+        // The previous holder may have replaced the file.
+        if file.metadata()?.ino() == path.metadata()?.ino() {
+            return Ok(file);
+        }
+    }
+}
+
+/// Readers take no lock, so the file is replaced atomically.
+fn replace(path: &Path, old: &File, text: &str) -> io::Result<()> {
+    if text.len() > MAXIMUM_SIZE {
+        return Err(io::ErrorKind::FileTooLarge.into());
+    }
+
+    let mut new = NamedTempFile::new_in(directory_of(path))?;
+    new.write_all(text.as_bytes())?;
+    new.as_file()
+        .set_permissions(old.metadata()?.permissions())?;
+    new.as_file().sync_all()?;
+    new.persist(path)?;
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests;

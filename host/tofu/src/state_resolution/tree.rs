@@ -1,0 +1,215 @@
+//! Lists the directories of a repository.
+
+use std::collections::VecDeque;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use keyhost_config::lookup;
+use keyhost_config::module::{GUARD_FILES, is_module_file};
+use keyhost_keys::paths::{canonical, is_absent, repository};
+use keyhost_secrets::file;
+
+use super::download::MARKER;
+use super::unreadable::Unreadable;
+
+pub(crate) const UNIT_FILES: [&str; 2] = ["terragrunt.hcl", "terragrunt.hcl.json"];
+pub(crate) const STACK_FILE: &str = "terragrunt.stack.hcl";
+pub(crate) const STACK_DIRECTORY: &str = ".terragrunt-stack";
+
+/// Directories that hold only a tool's own data or downloads. A `Listing` omits them.
+const DOWNLOADS: [&str; 3] = [".git", ".terraform", "node_modules"];
+
+/// Outside Git, nothing marks where a project ends, and a [`Tree`] might cover the whole disk. So it
+/// stops there after this many directory entries.
+const MAXIMUM_ENTRIES: usize = 100_000;
+
+/// The names in one directory, sorted.
+#[derive(Clone, Default)]
+pub(crate) struct Listing {
+    pub(crate) path: PathBuf,
+    pub(crate) files: Vec<String>,
+    pub(crate) directories: Vec<PathBuf>,
+    /// Symbolic links to directories.
+    pub(crate) links: Vec<PathBuf>,
+    pub(crate) is_repository: bool,
+}
+
+impl Listing {
+    pub(crate) fn read(path: &Path) -> io::Result<Self> {
+        let mut listing = Self {
+            path: path.to_owned(),
+            ..Self::default()
+        };
+
+        for entry in fs::read_dir(path.join("."))? {
+            let entry = entry?;
+            let name = entry.file_name();
+            let kind = entry.file_type()?;
+            let path = || path.join(&name);
+            let name = name.to_string_lossy();
+
+            listing.is_repository |= name == ".git";
+            match &*name {
+                name if DOWNLOADS.contains(&name) => {}
+                _ if kind.is_dir() => listing.directories.push(path()),
+                _ if kind.is_symlink() && path().is_dir() => listing.links.push(path()),
+                _ => listing.files.push(name.into_owned()),
+            }
+        }
+
+        listing.files.sort_unstable();
+        listing.directories.sort_unstable();
+        listing.links.sort_unstable();
+        Ok(listing)
+    }
+
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.files.iter().any(|file| file == name)
+    }
+
+    pub(crate) fn is_module(&self) -> bool {
+        self.files
+            .iter()
+            .filter(|name| !GUARD_FILES.contains(&name.as_str()))
+            .any(|name| is_module_file(name) && !name.starts_with('.'))
+    }
+
+    pub(crate) fn is_unit(&self) -> bool {
+        UNIT_FILES.iter().any(|name| self.has(name))
+    }
+
+    pub(crate) fn is_stack(&self) -> bool {
+        self.has(STACK_FILE)
+    }
+
+    /// Whether Terragrunt or `tofu init` put copies of modules here.
+    pub(crate) fn is_download(&self) -> bool {
+        // `TF_DATA_DIR` can give `.terraform` any name, so downloaded modules are recognized by
+        // their manifest.
+        let is_manifest = || {
+            file::read(&self.path.join("modules.json"), 4 << 20)
+                .is_ok_and(|text| text.starts_with(br#"{"Modules":["#))
+        };
+        self.has(MARKER)
+            || self.path.ends_with(".terragrunt-cache")
+            || self.has("modules.json") && is_manifest()
+    }
+}
+
+/// Whether a module or Terragrunt unit may be in or below `directory`.
+pub(super) fn may_have_module(directory: &Path) -> bool {
+    let listing = match Listing::read(directory) {
+        Ok(listing) => listing,
+        Err(error) => return !is_absent(&error),
+    };
+
+    listing.is_module()
+        || listing.is_unit()
+        || listing.is_stack()
+        || listing
+            .directories
+            .iter()
+            .any(|child| may_have_module(child))
+}
+
+/// The directories that can affect a command, in breadth-first order.
+pub(crate) struct Tree {
+    pub(crate) top: PathBuf,
+    pub(crate) listings: Vec<Listing>,
+    /// Every `keyhost.hcl` outside the download directories of Terragrunt and `tofu`.
+    pub(crate) configs: Vec<PathBuf>,
+    /// Every Terragrunt unit outside the download directories of Terragrunt and `tofu`.
+    pub(crate) units: Vec<PathBuf>,
+    /// The hidden directories that were skipped, outside the download directories.
+    hidden: Vec<PathBuf>,
+    /// Whether the search stopped at [`MAXIMUM_ENTRIES`].
+    pub(crate) is_cut_off: bool,
+    /// The directories and configurations that could not be read.
+    pub(super) unreadable: Vec<Unreadable>,
+}
+
+impl Tree {
+    pub(crate) fn files(&self, is_selected: fn(&str) -> bool) -> impl Iterator<Item = PathBuf> {
+        self.listings
+            .iter()
+            .flat_map(move |listing| {
+                let names = listing.files.iter().filter(move |name| is_selected(name));
+                names.map(|name| listing.path.join(name))
+            })
+            .filter(|path| path.is_file())
+    }
+
+    /// Lists `top` and the directories below it. Skips links, and hidden directories except
+    /// Terragrunt's.
+    pub(crate) fn read(top: &Path) -> Self {
+        Self::read_all(top, &[top.to_owned()], false)
+    }
+
+    /// Every path of a unit that leads through one symbolic link in the tree, with the unit itself.
+    pub(crate) fn linked_units(&self) -> impl Iterator<Item = (PathBuf, &PathBuf)> {
+        let links = self.listings.iter().flat_map(|listing| &listing.links);
+        links.flat_map(|link| {
+            let target = canonical(link);
+            self.units.iter().filter_map(move |unit| {
+                let below = unit.strip_prefix(&target).ok()?;
+                Some((link.iter().chain(below).collect(), unit))
+            })
+        })
+    }
+
+    /// Lists the hidden directories that this tree skipped, and all below them.
+    pub(crate) fn read_hidden(&self) -> Self {
+        Self::read_all(&self.top, &self.hidden, true)
+    }
+
+    fn read_all(top: &Path, tops: &[PathBuf], includes_hidden: bool) -> Self {
+        let mut tree = Self {
+            top: top.to_owned(),
+            listings: Vec::new(),
+            configs: Vec::new(),
+            units: Vec::new(),
+            hidden: Vec::new(),
+            is_cut_off: false,
+            unreadable: Vec::new(),
+        };
+        let is_limited = repository(&canonical(top)).is_none();
+
+        let mut queue: VecDeque<_> = tops.iter().map(|top| (top.clone(), false)).collect();
+        let mut entries = 0;
+        while let Some((path, is_copy)) = queue.pop_front() {
+            if is_limited && entries > MAXIMUM_ENTRIES {
+                tree.is_cut_off = true;
+                break;
+            }
+            let listing = match Listing::read(&path) {
+                Ok(listing) => listing,
+                Err(error) => {
+                    tree.unreadable.extend(Unreadable::new(&path, &error));
+                    continue;
+                }
+            };
+            entries += listing.files.len() + listing.directories.len();
+
+            let is_copy = is_copy || listing.is_download();
+            if !is_copy && listing.has(lookup::FILE_NAME) {
+                let config = path.join(lookup::FILE_NAME);
+                tree.unreadable.extend(Unreadable::at(&config));
+                tree.configs.push(config);
+            }
+            if !is_copy && listing.is_unit() {
+                tree.units.push(path);
+            }
+
+            for child in listing.directories.iter().cloned() {
+                let name = child.file_name().unwrap_or_default().as_encoded_bytes();
+                if includes_hidden || !name.starts_with(b".") || name.starts_with(b".terragrunt-") {
+                    queue.push_back((child, is_copy));
+                } else if !is_copy {
+                    tree.hidden.push(child);
+                }
+            }
+            tree.listings.push(listing);
+        }
+        tree
+    }
+}

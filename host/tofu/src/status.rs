@@ -1,0 +1,560 @@
+//! Reports how a state in its backend is encrypted, and how that differs from the configuration.
+//!
+//! [`Module::status`] reads the state, usually through `tofu`, and sees which method decrypts it and which
+//! metadata the key providers stored. Each step then adds to one [`Status`], in this order:
+//!
+//! 1. `compare` adds a problem for each difference, such as other *readers* (who can decrypt).
+//! 2. `review_rekey` replaces the advice to rekey where that would fail or give the wrong key.
+//! 3. `review_team` adds a key file that this user cannot unlock, and its entries with an outdated
+//!    KMS key version. It keeps any advice from step 2.
+//! 4. `review_fallbacks` adds settings that would accept forged data.
+//!
+//! [`needs_rekey`] counts every problem except those entries and settings, even one that a
+//! rekey cannot fix yet, so that `status --check` fails.
+//!
+//! A *generation* is one version of a team key's secret. A *drill* (`--recovery-identity`) tests
+//! that the offline recovery key decrypts the state, and omits the comparison and step 4.
+
+pub(super) mod own_block;
+
+mod added_fields;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use keyhost_config::query::providers_behind;
+use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
+use keyhost_keys::error::Result;
+use keyhost_keys::key_provider::class::Class;
+use keyhost_keys::key_provider::key_version::KeyVersion;
+use keyhost_keys::key_provider::metadata::{LOCATION_KEY, StoredMetadata};
+use keyhost_keys::key_provider::selection::before_rekey;
+use keyhost_keys::key_provider::{
+    KeyProviders, block_digest, blocks_of, has_recovery_identity, skipped_recipients,
+    usual_decision,
+};
+use keyhost_keys::kms::accepts_earlier_keys;
+use keyhost_keys::migration::Migration;
+use keyhost_keys::overridden;
+use keyhost_keys::paths::canonical;
+use keyhost_keys::readers::{RECOVERY_KEY, Readers, generation_of};
+use keyhost_keys::state::drift::Drift;
+use keyhost_keys::state::fallbacks;
+use keyhost_keys::team::versions::{MemberVersion, member_versions};
+use keyhost_keys::team::{Team, file_of_states, require_own_access};
+use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::message::{Advice, Explain, Message, message};
+use keyhost_secrets::shown_text::sanitize;
+use serde::{Serialize, Serializer};
+
+use super::agent::Session;
+use super::encryption::Access;
+use super::request::direct_read::DirectRead;
+use super::rules::key_check::own_command::review_inputs;
+use super::rules::key_check::proof::Proof;
+use super::runner::module::Module;
+use super::runner::process::Observed;
+use super::safeguards::guard::Unguarded;
+use super::state_resolution::neighbour;
+use super::state_resolution::passed_over::PassedOver;
+use super::state_resolution::resolver::Unit;
+
+/// The encryption of one state.
+#[derive(Clone, Debug, Default, Serialize)]
+#[non_exhaustive]
+pub struct Status {
+    /// Whether the workspace has a state.
+    pub exists: bool,
+    /// Whether the state is encrypted.
+    pub encrypted: bool,
+    /// The method with which this user decrypted the state.
+    pub method: Option<String>,
+    /// The key providers, by the names under which the state stores their metadata.
+    pub providers: Vec<String>,
+    /// The age recipients, according to the state's unauthenticated metadata.
+    #[serde(flatten)]
+    pub readers: Readers,
+    /// How the state differs from the configuration. Empty if it matches.
+    #[serde(serialize_with = "as_texts")]
+    pub problems: Vec<Message>,
+    /// The backend's type and the state's location in it.
+    pub location: String,
+    /// The version of each key provider's KMS key, if the metadata names one.
+    pub key_versions: BTreeMap<String, String>,
+    /// The team key, if the state was encrypted with a generation that the configured key file
+    /// contains.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub team: Option<TeamStatus>,
+    /// Whether a fallback or another configuration decrypted the state.
+    #[serde(skip)]
+    pub(crate) has_other_key: bool,
+    /// Whether keyhost has not decrypted the state, which names no generation and belongs to a
+    /// [neighbour]: a module in the repository that does not use keyhost.
+    #[serde(skip)]
+    pub(crate) is_foreign: bool,
+    /// Whether a write would change the state's readers or its KMS encryption context.
+    #[serde(skip)]
+    changes_access: bool,
+    /// What only `keyhost status` needs.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub details: StatusDetails,
+}
+
+/// The parts of a [`Status`] that decide the wording and advice of `keyhost status`.
+#[derive(Clone, Debug, Default)]
+pub struct StatusDetails {
+    /// The key providers whose metadata has a KMS ciphertext, but no version.
+    pub unrecorded_versions: Vec<String>,
+    /// The key providers shown as "master key not compared": their block may name another one.
+    pub uncompared_keys: Vec<String>,
+    /// How many entries at the end of [`Status::problems`] are caused by fallback settings or by the module's
+    /// own `encryption` block, which `rekey` does not fix.
+    pub fallback_problems: usize,
+    /// Whether the configuration has a team key, even if the state does not.
+    pub has_configured_team: bool,
+    /// The advice that replaces a `rekey`, which would fail or could give the state another
+    /// environment's key.
+    pub instead_of_rekey: Option<Advice>,
+    /// In a successful recovery drill, the problem of a state without the current generation.
+    pub outdated_generation: Option<Message>,
+    /// Why `tofu` or Terraform could write this state unencrypted without keyhost.
+    pub unguarded: Option<Unguarded>,
+    /// Why the team key's list of states is unusable.
+    pub list_problem: Option<Message>,
+}
+
+fn as_texts<S: Serializer>(
+    messages: &[Message],
+    serializer: S,
+) -> std::result::Result<S::Ok, S::Error> {
+    serializer.collect_seq(messages.iter().map(Message::to_string))
+}
+
+/// The team key of a state. Its age and SSH members are among the state's recipients.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct TeamStatus {
+    /// The key file.
+    pub file: String,
+    /// The state's generation.
+    pub generation: u32,
+    /// The current generation, which encrypts new data.
+    pub current: u32,
+    /// The earlier generations that are not retired.
+    pub accepted: Vec<u32>,
+    /// The members that are key providers.
+    pub providers: Vec<String>,
+    /// The KMS key versions that those members' entries in the key file need.
+    #[doc(hidden)]
+    #[serde(rename = "key_versions")]
+    pub member_versions: Vec<MemberVersion>,
+    #[serde(skip)]
+    pub(super) path: PathBuf,
+    #[serde(skip)]
+    is_retired: bool,
+}
+
+impl TeamStatus {
+    fn outdated_entries(&self) -> impl Iterator<Item = Message> {
+        let entries = self.member_versions.iter();
+        entries.filter_map(MemberVersion::problem).map(Message::new)
+    }
+}
+
+impl Module<'_> {
+    /// Reads the state of a workspace and compares it with the configuration. Nothing is written.
+    /// In a recovery drill, it checks only that the
+    /// recovery identity decrypts the state.
+    ///
+    /// # Errors
+    /// If the backend cannot be read or the configuration cannot be used.
+    pub fn status(&self, workspace: &str) -> Result<Status> {
+        let unit = self.unit(workspace)?;
+        let session = self.runner.agent().session(&unit.loaded);
+        let mut status = self.compare(workspace, &session)?;
+        let providers = session.providers();
+
+        self.review_rekey(workspace, &unit, providers, &mut status);
+
+        let decision = usual_decision(providers, &TargetName::State)?;
+        if let Some(team) = &decision.team {
+            self.review_team(providers, team, &mut status)?;
+        }
+
+        if !self.runner.encryption.is_drill {
+            self.review_fallbacks(&unit, providers, &mut status);
+            status.details.unguarded = Unguarded::of_unit(self.runner.agent(), &unit);
+            let lists = &self.runner.agent().lists;
+            status.details.list_problem = file_of_states(providers)
+                .filter(|key_file| key_file.exists())
+                .and_then(|key_file| Some(lists.require(&key_file).err()?.explain()));
+        }
+        Ok(status)
+    }
+
+    /// Applies even if the workspace has no state, because an attacker could plant one there.
+    fn review_fallbacks(&self, unit: &Unit, providers: &KeyProviders<'_>, status: &mut Status) {
+        let forgeable = fallbacks::forgeable(providers);
+        let mut problems: Vec<_> = forgeable
+            .iter()
+            .map(fallbacks::describe)
+            .map(Message::new)
+            .collect();
+        if let Some(problem) = own_block::problem(self.runner.agent(), unit) {
+            problems.push(problem);
+        }
+        status.details.fallback_problems = problems.len();
+        status.details.has_configured_team = self.runner.agent().session(&unit.loaded).has_team();
+        status.problems.extend(problems);
+    }
+
+    /// Sets [`StatusDetails::instead_of_rekey`], and adds a problem if `TF_ENCRYPTION` overrides the key.
+    fn review_rekey(
+        &self,
+        workspace: &str,
+        unit: &Unit,
+        providers: &KeyProviders<'_>,
+        status: &mut Status,
+    ) {
+        let module = unit.site.source();
+        let proof = status.proof(providers);
+        // This warns if the user's own `tofu` would select another key. It returns a variable that
+        // selects the key, and may have another environment's value.
+        let doubtful_variable = review_inputs(self, providers, workspace, proof);
+
+        // A nearer `keyhost.hcl` or key file, which this command passes over, may be meant for the
+        // state. That does not matter if there is no state, or it has the configured key.
+        let passed_over = match proof {
+            Proof::Absent | Proof::Confirms => None,
+            _ => PassedOver::find(providers, module).and_then(PassedOver::advice),
+        };
+
+        // A comparison with a key from `TF_ENCRYPTION` says nothing about the configured one.
+        if status.exists
+            && !self.runner.encryption.is_drill
+            && let Err(error) = overridden::check(providers)
+        {
+            status.problems.push(error.explain().summary().into());
+            status.details.instead_of_rekey = Some(overridden::UNSET.into());
+            return;
+        }
+
+        status.details.instead_of_rekey = if status.is_foreign {
+            // With keyhost's key, the state could not be read in its own directory.
+            Some(neighbour::advice(module))
+        } else {
+            passed_over.or_else(|| doubtful_variable.map(|name| before_rekey(providers, name)))
+        };
+    }
+
+    fn review_team(
+        &self,
+        providers: &KeyProviders<'_>,
+        address: &Address,
+        status: &mut Status,
+    ) -> Result<()> {
+        let is_decrypted = status.method.is_some();
+
+        // Decrypting does not prove that this user can unlock the key file. Its secret may have
+        // been unlocked for another environment, earlier in this command.
+        if status.team.is_some()
+            && is_decrypted
+            && !has_recovery_identity(providers)
+            && let Err(error) = require_own_access(providers, address)
+        {
+            status.problems.push(error.explain());
+            // A rekey fails on the same check.
+            status.details.instead_of_rekey.get_or_insert_with(|| {
+                "give each configuration its own access to the key file; see the problem that is listed for each state".into()
+            });
+        }
+
+        // This comes after the unlock, which may have obtained a KMS's credentials.
+        if let Some(team) = &mut status.team {
+            let loaded = Team::load(providers, address)?;
+            team.member_versions = member_versions(&loaded, providers, &self.runner.key_versions);
+            status.problems.extend(team.outdated_entries());
+        }
+
+        // A drill must work with nothing but the recovery key, so the key file need not load.
+        if self.runner.encryption.is_drill
+            && is_decrypted
+            && let Ok(team) = Team::load(providers, address)
+            && generation_of(&status.readers) != Some(team.file.contents.current().reference)
+        {
+            status.details.outdated_generation =
+                Some(other_generation(&team, &status.readers).into());
+        }
+        Ok(())
+    }
+
+    /// Reads a state and compares it with the configured key. `team retire` uses this step alone.
+    pub(crate) fn compare(&self, workspace: &str, session: &Session) -> Result<Status> {
+        let location = self.location(workspace);
+        let Some(read) = self.examine(workspace)? else {
+            // A declared location without any state may be mistyped, which is reported later.
+            self.note_empty(workspace);
+            return Ok(Status {
+                location,
+                ..Status::default()
+            });
+        };
+        let mut status = Status::before_comparison(&read, location);
+
+        status.is_foreign = status.method.is_none()
+            && generation_of(&status.readers).is_none()
+            && self.is_neighbour();
+
+        status.add_key_versions(session.providers(), &read.stored);
+        if self.runner.encryption.is_drill {
+            if !status.encrypted {
+                status.problems.push("it has no recovery key".into());
+            }
+            return Ok(status);
+        }
+
+        let decision = usual_decision(session.providers(), &TargetName::State)?;
+        let should_be_encrypted = !decision.writer().is_plaintext();
+        let problem = match (status.encrypted, should_be_encrypted) {
+            (true, false) => Some("the configuration leaves states unencrypted"),
+            (false, true) => Some("anyone with access to the backend can read it"),
+            _ => None,
+        };
+        status.problems.extend(problem.map(Message::new));
+
+        if status.method.is_some()
+            && let Some(problem) = added_fields::problem(self, workspace)?
+        {
+            status.problems.push(problem.explain());
+        }
+
+        if let Some((method, is_primary)) = &read.method
+            && !is_primary
+        {
+            let problem = format!("only the fallback {method} decrypts it");
+            status.problems.push(problem.into());
+        }
+
+        // A list of recipients shows how the readers differ even if this user cannot decrypt.
+        let is_comparable = status.method.is_some() || !status.readers.recipients.is_empty();
+        if is_comparable && let Some(address) = decision.writer().own_provider() {
+            Self::compare_metadata(session.providers(), address, &read.stored, &mut status)?;
+        }
+        Ok(status)
+    }
+
+    fn compare_metadata(
+        providers: &KeyProviders<'_>,
+        address: &Address,
+        stored: &StoredMetadata,
+        status: &mut Status,
+    ) -> Result<()> {
+        let drift = Drift::of(providers, address, stored)?;
+        status.problems.extend(drift.describe());
+        status.changes_access = drift.changes_access();
+
+        for block in providers_behind(providers.config(), address) {
+            if may_use_other_key(providers, &block)? {
+                let name = providers.config().metadata_key(&block)?;
+                status.details.uncompared_keys.push(sanitize(name));
+            }
+        }
+
+        for reason in skipped_recipients(providers, address)? {
+            let problem = message!(
+                "a configured key cannot read it; replace or remove that key",
+                cause = reason
+            );
+            status.problems.push(problem.explain());
+        }
+
+        if let Some(team) = blocks_of(providers).team_behind(address) {
+            let team = Team::load(providers, &team)?;
+            status.add_team(&team);
+            status.problems.extend(team.outdated_members(providers)?);
+        }
+        Ok(())
+    }
+
+    /// Reads a state. One that is missing, unencrypted or undecryptable is no error.
+    fn examine(&self, workspace: &str) -> Result<Option<Reading>> {
+        match self.read_directly(workspace, Migration::None) {
+            Some(DirectRead::NoState) => return Ok(None),
+            Some(DirectRead::State(state)) => {
+                return Ok(Some(Reading {
+                    stored: state.stored,
+                    method: Some((state.method, state.is_primary)),
+                    failure: None,
+                }));
+            }
+            None => {}
+        }
+
+        // `tofu init` may have read the state already.
+        if let Some(read) = self.take_first_read(workspace) {
+            return Ok(Some(read.into()));
+        }
+
+        let encryption = &self.encryption(Access::ReadOnly, Migration::None);
+        let read = self.read(workspace, encryption)?;
+        if read.has_no_state() {
+            return Ok(None);
+        }
+        if !read.process.succeeded && read.failure.is_none() && !read.has_unencrypted_state() {
+            return Err(read.error("tofu failed to read the state").into());
+        }
+        Ok(Some(read.into()))
+    }
+}
+
+/// What a read has shown of a state's encryption. See [`Observed`] for the fields.
+struct Reading {
+    stored: StoredMetadata,
+    method: Option<(String, bool)>,
+    failure: Option<Message>,
+}
+
+impl From<Observed> for Reading {
+    fn from(read: Observed) -> Self {
+        Self {
+            stored: read.stored,
+            method: read.method,
+            failure: read.failure,
+        }
+    }
+}
+
+fn other_generation(team: &Team, readers: &Readers) -> String {
+    let file = team.block.name();
+    let current = team.file.contents.current().reference.number;
+    match generation_of(&readers) {
+        // In an old checkout, the key file is behind the state.
+        Some(generation) if generation.number > current => format!(
+            "it uses generation {}, but {file} ends at generation {current}",
+            generation.number
+        ),
+        _ => format!("it does not use the current generation of {file}"),
+    }
+}
+
+/// Whether a block can decrypt with another master key than the one that it names.
+fn may_use_other_key(providers: &KeyProviders<'_>, block: &Address) -> Result<bool> {
+    match blocks_of(providers).class(block) {
+        Some(Class::Kms) => accepts_earlier_keys(
+            providers.config(),
+            block,
+            &*blocks_of(providers).load(block)?,
+        ),
+        class => Ok(class.is_some_and(Class::is_opaque)),
+    }
+}
+
+impl Status {
+    fn before_comparison(read: &Reading, location: String) -> Self {
+        let providers = read
+            .stored
+            .keys()
+            .filter(|key| ![RECOVERY_KEY, LOCATION_KEY].contains(&key.as_str()))
+            .filter(|key| !block_digest::is_entry(key));
+        Self {
+            exists: true,
+            encrypted: read.method.is_some() || read.failure.is_some(),
+            method: read.method.clone().map(|(method, _)| method),
+            providers: providers.map(|key| sanitize(key)).collect(),
+            readers: Readers::of(&read.stored),
+            problems: Vec::from_iter(read.failure.clone()),
+            location,
+            has_other_key: matches!(read.method, Some((_, is_primary)) if !is_primary),
+            ..Self::default()
+        }
+    }
+
+    fn is_undecryptable(&self) -> bool {
+        self.encrypted && self.method.is_none()
+    }
+
+    /// What the state shows about whether the configured key is the right one for it.
+    fn proof(&self, providers: &KeyProviders<'_>) -> Proof {
+        // keyhost refuses to decrypt a retired generation, but it belongs to the configured key.
+        let has_own_key = is_retired(self) || (self.method.is_some() && !self.has_other_key);
+        if !self.exists {
+            Proof::Absent
+        } else if !has_own_key {
+            // This includes an unencrypted state, and one that only a fallback decrypts.
+            Proof::Unconfirmed
+        } else if self.changes_access {
+            Proof::OtherReaders
+        } else {
+            // This confirms the key, unless its block can also decrypt with other master keys.
+            Proof::for_read(providers)
+        }
+    }
+
+    fn add_key_versions(&mut self, providers: &KeyProviders<'_>, stored: &StoredMetadata) {
+        let blocks = blocks_of(providers);
+        for (name, metadata) in stored {
+            let block = blocks.owner(name, providers.config().addresses(PluginKind::KeyProvider));
+            match KeyVersion::of(metadata, block.and_then(|block| blocks.class(block))) {
+                KeyVersion::Recorded(version) => {
+                    self.key_versions.insert(sanitize(name), version);
+                }
+                KeyVersion::Unrecorded => self.details.unrecorded_versions.push(sanitize(name)),
+                KeyVersion::Absent => {}
+            }
+        }
+    }
+
+    fn add_team(&mut self, team: &Team) {
+        let contents = &team.file.contents;
+        let Some(reference) = generation_of(&self.readers) else {
+            return;
+        };
+        if contents.position(&reference).is_none() {
+            return;
+        }
+
+        // Add the members who joined after the last write. They are not in the state's metadata,
+        // but can decrypt the state through the key file.
+        let joined = contents.readers().without(&self.readers).recipients;
+        self.readers.recipients.extend(joined);
+
+        self.team = Some(TeamStatus {
+            file: team.block.name(),
+            generation: reference.number,
+            current: contents.current().reference.number,
+            accepted: contents
+                .accepted()
+                .map(|generation| generation.reference.number)
+                .collect(),
+            providers: contents
+                .providers()
+                .map(|member| member.address.to_string())
+                .collect(),
+            member_versions: Vec::new(),
+            path: canonical(&team.block.path),
+            is_retired: contents
+                .generations
+                .iter()
+                .any(|generation| generation.reference == reference && generation.is_retired),
+        });
+    }
+}
+
+/// Whether the state has a retired generation of its team key.
+pub fn is_retired(status: &Status) -> bool {
+    status.team.as_ref().is_some_and(|team| team.is_retired)
+}
+
+/// Whether some of `problems` are the state's own, not its key file's or fallback settings'.
+pub fn needs_rekey(status: &Status) -> bool {
+    let outdated_entries = status.team.iter().flat_map(TeamStatus::outdated_entries);
+    status.problems.len() > status.details.fallback_problems + outdated_entries.count()
+}
+
+/// Whether `problems` says only that this user cannot decrypt the state. A cancelled prompt or
+/// a missing key can cause that, so the state may still match the configuration.
+pub fn is_only_undecryptable(status: &Status) -> bool {
+    status.is_undecryptable() && status.problems.len() == 1
+}

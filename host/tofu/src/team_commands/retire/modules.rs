@@ -1,0 +1,227 @@
+//! Finds the workspaces of a module that a retirement affects, and decides whether those that
+//! cannot be examined block it.
+//!
+//! A module counts if its own or a parent's configuration has the key file, or may have it
+//! ([`KeyFileUse`]), and a location counts if the key file's list has it. Any obstacle there blocks,
+//! except the gaps of a module that has moved to another team key, which are that team's.
+//!
+//! An *obstacle* is an error, or a [`Gap`]: evidence that the search may have missed a state. The
+//! use is first worked out for the module as a whole, for any workspace and variables, and then for
+//! each workspace, because each may select another key file.
+
+use std::path::Path;
+
+use keyhost_config::workspace;
+use keyhost_keys::error::{Error, Result, may_suggest_team_command};
+use keyhost_keys::paths::{argument, canonical, module_name};
+use keyhost_secrets::message::{Advice, Explain, Message, advice, command, message};
+use keyhost_secrets::shown_text::sanitize;
+
+use super::Retirement;
+use crate::inventory::users::KeyFileUse;
+use crate::inventory::{Entry, Gap, Inventory, Location, Verdict};
+use crate::runner::module::Module;
+use crate::state_resolution::gap::Sign;
+use crate::state_resolution::neighbour::is_neighbour;
+use crate::state_resolution::state_list::StateList;
+
+struct Obstacles {
+    gaps: Vec<Gap>,
+    failure: Option<Error>,
+}
+
+impl Retirement<'_> {
+    /// Examines the states of one inventory entry, if they might use this team key. `complete`
+    /// adapts each line of advice in the entry's error, whose commands are meant for its directory.
+    pub fn examine(
+        &mut self,
+        inventory: &mut Inventory<'_>,
+        entry: Entry,
+        complete: impl Fn(Advice) -> Advice,
+    ) {
+        if matches!(entry.verdict, Verdict::Skipped(_)) && entry.gaps.is_empty() {
+            return;
+        }
+
+        let source = canonical(&entry.directory);
+        let name = module_name(&source);
+        let usage = inventory.use_of(&entry, self.selected_file());
+        let is_listed =
+            matches!(&entry.verdict, Verdict::Covered(location) if self.is_listed(location));
+        let mut obstacles = match usage {
+            KeyFileUse::None if !is_listed => return,
+            // The states cannot be judged without the settings that were replaced.
+            KeyFileUse::Overridden => Obstacles {
+                gaps: vec![Gap::new(&source, Sign::Overridden)],
+                failure: None,
+            },
+            KeyFileUse::Own
+            | KeyFileUse::None
+            | KeyFileUse::Parent
+            | KeyFileUse::ParentOfOtherTeam
+            | KeyFileUse::NotForStates => {
+                self.examine_module(inventory, entry.verdict, entry.gaps, &name)
+            }
+        };
+
+        if matches!(usage, KeyFileUse::ParentOfOtherTeam | KeyFileUse::None) {
+            obstacles.gaps.clear();
+        }
+
+        let mut blockers: Vec<_> = obstacles.gaps.iter().map(Gap::explain).collect();
+        if let Some(error) = obstacles.failure {
+            blockers.push(failure_blocker(&error, &name, &source, complete));
+        }
+        for mut blocker in blockers {
+            // A *neighbour* does not use keyhost, but its state may have got this key from another
+            // directory. The usual advice does not fit such a module.
+            if usage != KeyFileUse::Overridden
+                && is_neighbour(&inventory.lookup(&entry.directory), &source)
+            {
+                blocker = blocker.without_help().help(self.neighbour_advice());
+            } else if usage == KeyFileUse::ParentOfOtherTeam {
+                blocker = blocker.help(self.other_team_advice());
+            }
+            self.blockers.push(blocker);
+        }
+    }
+
+    fn is_listed(&self, location: &Location) -> bool {
+        let has_location = |list: &StateList| list.has(&location.destination());
+        self.list.as_ref().is_some_and(has_location)
+    }
+
+    /// Examines a module's states, if the inventory could tell where they are.
+    fn examine_module(
+        &mut self,
+        inventory: &Inventory<'_>,
+        verdict: Verdict,
+        mut gaps: Vec<Gap>,
+        name: &str,
+    ) -> Obstacles {
+        let mut failure = None;
+        match verdict {
+            Verdict::Skipped(_) => {}
+            Verdict::Covered(location) => match self.examine_location(inventory, &location, name) {
+                Ok(gap) => gaps.extend(gap),
+                Err(error) => failure = Some(error),
+            },
+            Verdict::Unknown(error) => failure = Some(error),
+        }
+        Obstacles { gaps, failure }
+    }
+
+    /// Examines each workspace of a *location*, which is one set of backend settings. One gap is
+    /// enough to block, so at most one is returned.
+    fn examine_location(
+        &mut self,
+        inventory: &Inventory<'_>,
+        location: &Location,
+        name: &str,
+    ) -> Result<Option<Gap>> {
+        // With a key per workspace, the default one's may be unrelated, and must cause no prompt.
+        let module = if self.key.providers.config().depends_on_workspace() {
+            inventory.open(location)?
+        } else {
+            inventory.open_for_reading(location)?
+        };
+        let (workspaces, incomplete_list) = module.list_workspaces()?;
+        // A `*` in the declared settings should apply to at least one of the workspaces.
+        let unmatched_wildcard = module.wildcard_gap(&workspaces);
+
+        let agent = module.runner.agent();
+        let is_listed = self.is_listed(location);
+        let mut affected = Vec::new();
+        let mut has_state = false;
+        for workspace in workspaces {
+            // The list may show that a location once had this key, although it has another now.
+            let unit = module.unit(&workspace)?;
+            let had_key = is_listed && !unit.loaded.config.depends_on_workspace();
+            if !had_key && self.use_by(agent, &unit) == KeyFileUse::None {
+                continue;
+            }
+
+            let name = match workspace.as_str() {
+                workspace::DEFAULT => name.to_owned(),
+                other => format!("{name} (workspace {})", sanitize(other)),
+            };
+            has_state |= self.examine_workspace(&module, &workspace, &name)?;
+            affected.push(workspace);
+        }
+
+        self.add_unlisted_workspace(&module, &mut affected)?;
+        if !affected.is_empty() && !has_state {
+            self.empty_locations += 1;
+        }
+
+        let no_state = self.check_declared_location(&module, &affected);
+        Ok(no_state.or(unmatched_wildcard).or(incomplete_list))
+    }
+
+    /// With a key file per workspace, the backend may not list this file's workspace at all. So if
+    /// none is `affected`, this adds the workspace that selected the key file, if the module has
+    /// that file in it. Its absent local state blocks only if the whole search finds no state.
+    fn add_unlisted_workspace(
+        &mut self,
+        module: &Module<'_>,
+        affected: &mut Vec<String>,
+    ) -> Result<()> {
+        let site = module.unit(workspace::DEFAULT)?.site;
+        let agent = module.runner.agent();
+        if !affected.is_empty() {
+            return Ok(());
+        }
+
+        // The working directory's workspace selects the key file, even in a module below the
+        // configuration. With `--config`, that of the configuration's directory may do so instead.
+        let is_own = |unit| self.use_by(agent, &unit) == KeyFileUse::Own;
+        let selected = [Path::new("."), self.key.providers.config().directory()]
+            .into_iter()
+            .map(|directory| agent.environment().workspace(directory))
+            .find(|workspace| module.unit(workspace).is_ok_and(is_own));
+        let Some(selected) = selected else {
+            return Ok(());
+        };
+
+        module.note_empty(&selected);
+        affected.push(selected.clone());
+
+        let declared = agent.resolver.lookup.declared(site.source())?;
+        let gap = site
+            .backend
+            .state_path(&selected)
+            .and_then(|path| Gap::of_absent_state(&declared, site.source(), path));
+        self.absent_local_states
+            .extend(gap.as_ref().map(Gap::explain));
+        Ok(())
+    }
+
+    /// Returns a gap if a location from a `states` block has no state in the `affected` workspaces,
+    /// since its settings may be wrong. Whether it is just not deployed yet is for the list to say.
+    fn check_declared_location(&self, module: &Module<'_>, affected: &[String]) -> Option<Gap> {
+        // For a declared location, `module` has noted each workspace without a state, and has a gap
+        // if that is true of all those given. With a `*`, only those to which it applies count.
+        let gap = module.take_empty_gap(&module.workspaces_showing_location(affected))?;
+        (!gap.may_be_undeployed()).then_some(gap)
+    }
+}
+
+fn failure_blocker(
+    error: &Error,
+    name: &str,
+    source: &Path,
+    complete: impl Fn(Advice) -> Advice,
+) -> Message {
+    let plain = message!("{name}: ", then = error).or_help(error.help());
+    if !may_suggest_team_command(error) {
+        return plain.map_advice(complete);
+    }
+
+    // The error may be about another key file than the one that this command's options select, so
+    // a suggested `team` command could act on the wrong file.
+    let module = argument(source);
+    plain.without_help().help(advice!(
+        "run `{}`, and follow its advice",
+        command!("status {module}")
+    ))
+}
