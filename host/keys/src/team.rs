@@ -53,9 +53,8 @@ use super::cache::Cache;
 use super::key_provider::class::Class;
 use super::key_provider::registry::ProviderType;
 use super::key_provider::resolve::ProviderBlocks;
-use super::key_provider::{KeyProviders, costs};
+use super::key_provider::{KeyProviders, costs, generate_key, has_recovery_identity};
 use crate::error::{Error, Result};
-use crate::key_provider::has_recovery_identity;
 use crate::team::member::list_members;
 use error::{TeamError, for_key, refused};
 use file::KeyFile;
@@ -543,13 +542,13 @@ pub(super) fn is_member_key(
 ) -> bool {
     let config = providers.config;
     let chain = providers_behind(config, address);
-    // A provider with a fixed key has only the one that it also gives for new data.
-    let wraps_keys = chain.iter().any(|block| {
-        matches!(
-            providers.blocks.class(block),
-            Some(Class::Kms | Class::Native)
-        )
-    });
+    // A recipe's key is recognized by its salt, or else is fixed.
+    let has_only_recipes = chain
+        .iter()
+        .all(|block| providers.blocks.class(block) == Some(Class::Recipe));
+    // A provider with a fixed key also gives it for new data, and states may need it.
+    let is_fixed =
+        || generate_key(providers, address).is_ok_and(|(new, _)| new.keys.encryption_key == *key);
 
     let is_key_of = |member: &Member| {
         let Holder::Provider(provider) = &member.holder else {
@@ -561,8 +560,9 @@ pub(super) fn is_member_key(
 
         // Another key length gives a prefix of the same key, so the salts are compared too.
         let salts = costs::salts(providers, &provider.address, &provider.metadata);
+        let opens_entry = || matches!(Label::Member.open(key, &member.secret), Ok(Some(_)));
         derivations.iter().any(|kdf| salts.contains(&kdf.salt))
-            || wraps_keys && matches!(Label::Member.open(key, &member.secret), Ok(Some(_)))
+            || !has_only_recipes && opens_entry() && !is_fixed()
     };
 
     config

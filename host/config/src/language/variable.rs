@@ -104,7 +104,9 @@ impl Validation {
             "its `error_message` is not shown, because it contains a secret".to_owned()
         } else {
             let text = evaluator.unvalidated_value(&self.error_message)?;
-            shown_text::sanitize(text.as_str().unwrap_or("its `error_message` is no string"))
+            let text = text.as_str().unwrap_or("its `error_message` is no string");
+            // A heredoc ends with a line break, and may have more.
+            shown_text::sanitize(&Vec::from_iter(text.split_whitespace()).join(" "))
         };
         let message = message!(
             "the variable {name} has an invalid value",

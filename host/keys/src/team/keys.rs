@@ -16,7 +16,7 @@ mod unavailable {
 
     fn unavailable<T>() -> Result<T> {
         let reason = "keyhost was built without the `age` feature";
-        Err(Error::Configuration(reason.to_owned()))
+        Err(Error::Configuration(reason.into()))
     }
 
     #[derive(Clone, Debug)]

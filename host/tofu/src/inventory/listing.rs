@@ -25,7 +25,7 @@ use crate::state_resolution::resolver::StateId;
 use crate::state_resolution::site::{Location, Site};
 use crate::state_resolution::standalone::load::load_nested_config;
 use crate::state_resolution::state_list::{
-    Conflicts, Destination, StateList, key_files_in, lists_in, refused,
+    Conflicts, Destination, StateList, all_lists_in, key_files_in, refused,
 };
 use crate::state_resolution::tree::Tree;
 
@@ -202,7 +202,7 @@ fn refuse_abandoned_list(tree: &Tree, new: &Path, located: &[&Destination]) -> R
         list.text.records().any(|record| !known.contains(record))
     };
 
-    for key_file in lists_in(tree).map(|list| list.with_extension("")) {
+    for key_file in all_lists_in(tree).iter().map(|list| list.with_extension("")) {
         if !key_file.exists()
             && let Some(list) = StateList::read(&key_file)?
             && has_other_line(&list)

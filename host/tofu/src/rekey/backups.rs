@@ -29,7 +29,7 @@ use crate::encryption::decryption_keys;
 use crate::request::decrypt::decrypt_file;
 use crate::runner::lock_wait::LockWait;
 use crate::runner::module::Module;
-use crate::state_resolution::backend::MAXIMUM_STATE_SIZE;
+use crate::state_resolution::backend::{MAXIMUM_STATE_SIZE, is_damage};
 use crate::state_resolution::resolver::Unit;
 
 /// Workspaces are rekeyed in parallel, and each may take the backups of all.
@@ -71,7 +71,7 @@ impl Module<'_> {
                 plaintext
             }
             // A truncated backup still has most of its state.
-            Err(error @ EnvelopeError::Malformed(_)) => return Err(error.into()),
+            Err(error) if is_damage(&error) => return Err(error.into()),
             // The caller reports an unencrypted backup. Anything else is no state.
             Ok(Contents::Plain(..)) | Err(_) => return Ok(()),
             Ok(Contents::Encrypted(envelope)) => {

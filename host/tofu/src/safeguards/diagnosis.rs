@@ -54,6 +54,8 @@ pub(super) const BACKEND_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(super) const ERRORED_TEST_STATE: &str = "errored_test.tfstate";
 
+pub(super) const ERRORED_STATE: &str = errored::FILE_NAME;
+
 /// Whether the first line of `tofu version` names a release before [`MINIMUM_VERSION`].
 pub fn is_too_old(line: &str) -> bool {
     messages::version(line, "OpenTofu ").is_some_and(|version| version < MINIMUM_VERSION)

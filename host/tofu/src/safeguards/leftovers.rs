@@ -9,11 +9,11 @@ use keyhost_config::target::TargetName;
 use keyhost_keys::paths::{canonical, module_name, repository};
 use keyhost_secrets::message::{Explain, Message, message};
 
-use super::diagnosis::ERRORED_TEST_STATE;
+use super::diagnosis::{ERRORED_STATE, ERRORED_TEST_STATE};
 use crate::agent::Agent;
 use crate::encryption::is_unencrypted;
 use crate::inventory::Inventory;
-use crate::state_resolution::backend::{Backend, STATE_FILE, has_state_name, is_file_encrypted};
+use crate::state_resolution::backend::{Backend, STATE_FILE, describe_damaged, has_state_name, is_file_encrypted};
 use crate::state_resolution::lookup::Lookup;
 use crate::state_resolution::neighbour::is_neighbouring_site;
 use crate::state_resolution::tree::{Listing, Tree};
@@ -55,6 +55,7 @@ struct Files {
     module: PathBuf,
     unencrypted: Vec<PathBuf>,
     unreadable: Vec<Unreadable>,
+    damaged: Vec<Message>,
 }
 
 impl Files {
@@ -83,11 +84,22 @@ impl Files {
         unreadable.extend(paths.iter().chain([&saved]).filter_map(Unreadable::at));
         unreadable.retain(|file| !lookup.excludes(&file.path));
 
-        paths.retain(|path| path.is_file() && is_file_encrypted(path) == Some(false));
+        let mut unencrypted = Vec::new();
+        let mut damaged = Vec::new();
+        for path in paths.iter().filter(|path| path.is_file()) {
+            match is_file_encrypted(path) {
+                Some(true) => {}
+                Some(false) => unencrypted.push(relative(path)),
+                // What remains of a failed write may be the only record of new resources.
+                None if path.ends_with(ERRORED_STATE) => {}
+                None => damaged.extend(describe_damaged(path)),
+            }
+        }
         Self {
             module: module.clone(),
-            unencrypted: paths.iter().map(|path| relative(path)).collect(),
+            unencrypted,
             unreadable,
+            damaged,
         }
     }
 }
@@ -110,7 +122,7 @@ impl Leftovers {
         }
 
         found.retain(|files| {
-            let is_clean = files.unencrypted.is_empty() && files.unreadable.is_empty();
+            let is_clean = files.unencrypted.is_empty() && files.unreadable.is_empty() && files.damaged.is_empty();
             !is_clean && !lookup.excludes(&files.module)
         });
         found
@@ -131,6 +143,7 @@ impl Leftovers {
             && !is_neighbouring_site(lookup, &unit.site)
         {
             self.backups.extend(files.unencrypted);
+            self.omissions.extend(files.damaged);
             for file in files.unreadable {
                 self.omissions
                     .push(summary.clone().cause(&file.to_string()));

@@ -34,7 +34,7 @@ use super::environment::Environment;
 
 pub(crate) use super::unreadable::MAXIMUM_STATE_SIZE;
 pub(crate) use local_states::{
-    describe_damaged, envelope_metadata, has_state_name, is_file_encrypted,
+    describe_damaged, envelope_metadata, has_state_name, is_damage, is_file_encrypted,
 };
 
 pub(crate) const STATE_FILE: &str = "terraform.tfstate";

@@ -189,8 +189,14 @@ impl StateList {
     }
 }
 
-/// The lists in a tree. A key file can have any name, so they are recognized by their contents.
-pub(crate) fn lists_in(tree: &Tree) -> impl Iterator<Item = PathBuf> {
+/// The lists in a tree and its hidden directories, where a key file may have been before a move.
+pub(crate) fn all_lists_in(tree: &Tree) -> Vec<PathBuf> {
+    let hidden = tree.read_hidden();
+    lists_in(tree).chain(lists_in(&hidden)).collect()
+}
+
+/// A key file can have any name, so its list is recognized by its contents.
+fn lists_in(tree: &Tree) -> impl Iterator<Item = PathBuf> {
     tree.files(|name| Path::new(name).extension() == Some(STATES_EXTENSION.as_ref()))
         .filter(|path| may_be_list(path))
 }

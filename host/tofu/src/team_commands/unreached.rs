@@ -29,7 +29,7 @@ use crate::state_resolution::lookup::Lookup;
 use crate::state_resolution::resolver::file_metadata;
 use crate::state_resolution::standalone::load::load_nested_config;
 use crate::state_resolution::state_list::{
-    Conflicts, Destination, Record, StateList, is_list, lists_in, may_be_list,
+    Conflicts, Destination, Record, StateList, all_lists_in, is_list, may_be_list,
 };
 use crate::state_resolution::tree::Tree;
 
@@ -98,8 +98,8 @@ impl Reached {
 
         let mut paths = BTreeSet::new();
         for (top, lookup) in &self.directories {
-            let tree = lookup.tree();
-            paths.extend(lists_in(&tree).chain(edited.clone()).filter(|path| {
+            let lists = all_lists_in(&lookup.tree());
+            paths.extend(lists.into_iter().chain(edited.clone()).filter(|path| {
                 let directory = path.parent().unwrap_or(path);
                 !has_key_file(path)
                     && (directory.starts_with(top) || top.starts_with(directory))

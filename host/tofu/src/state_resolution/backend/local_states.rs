@@ -147,12 +147,12 @@ pub(crate) fn is_file_encrypted(path: &Path) -> Option<bool> {
     is_encrypted(file::read(path, MAXIMUM_STATE_SIZE).ok()?).ok()
 }
 
-/// Describes a file that was a state, but is truncated or otherwise damaged. No check can tell who
-/// can read what remains.
+/// Describes a file that was a state, but is truncated, merged or in another encoding. No check can
+/// tell who can read what remains.
 pub(crate) fn describe_damaged(path: &Path) -> Option<Message> {
     let bytes = file::read(path, MAXIMUM_STATE_SIZE).ok()?;
-    let is_json = bytes.trim_ascii_start().starts_with(b"{");
-    let is_damaged = is_json && matches!(Contents::of(bytes), Err(EnvelopeError::Malformed(_)));
+    let has_json = bytes.contains(&b'{');
+    let is_damaged = has_json && Contents::of(bytes).is_err_and(|error| is_damage(&error));
     is_damaged.then(|| {
         message!(
             "{} is damaged, so keyhost cannot tell who can read it",
@@ -160,6 +160,12 @@ pub(crate) fn describe_damaged(path: &Path) -> Option<Message> {
             help = "delete it, or move it out of the repository"
         )
     })
+}
+
+/// Whether a file with this error may still hold a state, unlike one that is empty or has another format.
+pub(crate) fn is_damage(error: &EnvelopeError) -> bool {
+    use EnvelopeError::{ByteOrderMark, Malformed, Mixed, Utf16, Version};
+    matches!(error, Malformed(_) | ByteOrderMark | Utf16 | Mixed | Version)
 }
 
 /// The metadata in a file's envelope, if it has one.
