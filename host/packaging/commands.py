@@ -89,7 +89,7 @@ def describe(command: list[str], described: Described) -> Iterator[str]:
         else:
             usage.append(section)
 
-    shared = []
+    shared: list[str] = []
     if len(command) > 1:
         usage, shared = without_repeats(without_global_options(usage), name, described)
     usage = list(with_fewer_examples(usage, bool(children)))

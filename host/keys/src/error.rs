@@ -78,8 +78,8 @@ impl Blame {
 /// lines, and never contains a secret.
 ///
 /// An error keeps its variant when it comes from the agent. The exceptions arrive as
-/// [`Error::Other`]: one with a path that is not UTF-8, and `Envelope`, `Tofu` and `Rekey`, which no
-/// request of a `Client` can cause.
+/// [`Error::Other`]: one with a path that is not UTF-8, and `Envelope`, `Unit`, `Tofu` and `Rekey`.
+/// Those concern the requests of `tofu`, and their paths depend on the agent's working directory.
 #[derive(Debug, thiserror::Error, Serialize, Deserialize)]
 #[error("{}", self.explain())]
 #[non_exhaustive]
@@ -232,6 +232,7 @@ pub enum Error {
     Recovery(Message),
     /// keyhost cannot determine where a state is, or which key it must have.
     #[error(transparent)]
+    #[serde(skip)]
     Unit(#[from] UnitError),
     /// `tofu` or Terragrunt failed.
     #[error(transparent)]

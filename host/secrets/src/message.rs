@@ -23,7 +23,11 @@ const HELP: &str = "help: ";
 
 /// What failed, why, and what the user can do about it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Message {
+pub struct Message(Box<Parts>);
+
+/// Boxed, because most errors hold a message, and each `Result` is as large as its error.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+struct Parts {
     summary: String,
     causes: Vec<String>,
     advice: Vec<Advice>,
@@ -51,16 +55,13 @@ impl Message {
     /// become its causes.
     pub fn new(text: impl Display) -> Self {
         let text = text.to_string();
-        trace_flat(&text); //TRACE
         let mut lines = text.lines();
-        let mut message = Self {
-            summary: lines.next().unwrap_or_default().to_owned(),
-            ..Self::default()
-        };
+        let mut message = Self::default();
+        message.0.summary = lines.next().unwrap_or_default().to_owned();
 
         for line in lines {
             match line.strip_prefix(INDENT) {
-                Some(cause) => message.causes.push(cause.to_owned()),
+                Some(cause) => message.0.causes.push(cause.to_owned()),
                 None => message.last_line().extend(["\n", line]),
             }
         }
@@ -70,7 +71,7 @@ impl Message {
     /// Adds a cause, with its own causes and its advice.
     #[must_use]
     pub fn cause(mut self, cause: &(impl Explain + ?Sized)) -> Self {
-        self.causes.push(String::new());
+        self.0.causes.push(String::new());
         self.then(cause)
     }
 
@@ -86,22 +87,22 @@ impl Message {
     #[must_use]
     pub fn then(mut self, rest: &(impl Explain + ?Sized)) -> Self {
         let rest = rest.explain();
-        if self.causes.is_empty() {
-            self.place_length = rest.place_length;
+        if self.0.causes.is_empty() {
+            self.0.place_length = rest.0.place_length;
         }
 
-        *self.last_line() += &rest.summary;
-        self.causes.extend(rest.causes);
-        self.needs.extend(rest.needs);
-        rest.advice.into_iter().fold(self, Self::help)
+        *self.last_line() += &rest.0.summary;
+        self.0.causes.extend(rest.0.causes);
+        self.0.needs.extend(rest.0.needs);
+        rest.0.advice.into_iter().fold(self, Self::help)
     }
 
     /// Adds advice, unless the message already has the same.
     #[must_use]
     pub fn help(mut self, advice: impl Into<Advice>) -> Self {
         let advice = advice.into();
-        if !self.advice.contains(&advice) {
-            self.advice.push(advice);
+        if !self.0.advice.contains(&advice) {
+            self.0.advice.push(advice);
         }
         self
     }
@@ -110,7 +111,7 @@ impl Message {
     #[must_use]
     pub fn or_help(self, advice: Option<impl Into<Advice>>) -> Self {
         match advice {
-            Some(advice) if self.advice.is_empty() => self.help(advice),
+            Some(advice) if self.0.advice.is_empty() => self.help(advice),
             _ => self,
         }
     }
@@ -118,73 +119,73 @@ impl Message {
     /// Drops the advice, for a caller that knows better.
     #[must_use]
     pub fn without_help(mut self) -> Self {
-        self.advice.clear();
+        self.0.advice.clear();
         self
     }
 
     /// Replaces each piece of advice.
     #[must_use]
     pub fn map_advice(mut self, replace: impl Fn(Advice) -> Advice) -> Self {
-        let advice = mem::take(&mut self.advice);
+        let advice = mem::take(&mut self.0.advice);
         advice.into_iter().map(replace).fold(self, Self::help)
     }
 
     /// Removes `subject` from the start of the summary, for a caller that names the subject itself.
     #[must_use]
     pub fn without_subject(mut self, subject: &str) -> Self {
-        self.place_length = 0;
-        let summary = mem::take(&mut self.summary);
+        self.0.place_length = 0;
+        let summary = mem::take(&mut self.0.summary);
         let rest = summary.strip_prefix(&format!("{subject}: "));
-        self.summary = rest.unwrap_or(&summary).to_owned();
+        self.0.summary = rest.unwrap_or(&summary).to_owned();
         self
     }
 
     /// Ends the summary with words that only say where the failure happened, such as ` in app`.
     #[must_use]
     pub fn at(mut self, place: &str) -> Self {
-        self.summary += place;
-        self.place_length = place.len();
+        self.0.summary += place;
+        self.0.place_length = place.len();
         self
     }
 
     /// Drops what [`Message::at`] added, so that one failure compares equal in several places.
     #[must_use]
     pub fn without_place(mut self) -> Self {
-        let length = mem::take(&mut self.place_length);
-        self.summary.truncate(self.summary.len() - length);
+        let length = mem::take(&mut self.0.place_length);
+        self.0.summary.truncate(self.0.summary.len() - length);
         self
     }
 
     /// Records what the operation lacked.
     #[must_use]
     pub fn needing(mut self, need: Need) -> Self {
-        self.needs.insert(need);
+        self.0.needs.insert(need);
         self
     }
 
     /// Whether the operation, or one that caused its failure, lacked this.
     pub fn needs(&self, need: Need) -> bool {
-        self.needs.contains(&need)
+        self.0.needs.contains(&need)
     }
 
     /// What failed.
     pub fn summary(&self) -> &str {
-        &self.summary
+        &self.0.summary
     }
 
     /// What the user can do about it.
     pub fn advice(&self) -> &[Advice] {
-        &self.advice
+        &self.0.advice
     }
 
     fn last_line(&mut self) -> &mut String {
-        self.causes.last_mut().unwrap_or(&mut self.summary)
+        self.0.causes.last_mut().unwrap_or(&mut self.0.summary)
     }
 
     /// Indents the causes, so that they stay below the summary when it becomes a cause itself.
     #[must_use]
     pub fn nested(mut self) -> Self {
-        for cause in &mut self.causes {
+        for cause in &mut self.0.causes {
             cause.insert_str(0, INDENT);
         }
         self
@@ -193,18 +194,19 @@ impl Message {
     /// The whole text, as part of a report that keeps the commands as data.
     pub fn with_commands(&self) -> Advice {
         let text = Advice::from(self.clone().without_help().to_string());
-        self.advice
+        self.0
+            .advice
             .iter()
             .fold(text, |text, advice| text + "\n" + HELP + advice)
     }
 
     /// The text on one line, for a JSON field or a row of a report.
     pub fn one_line(&self) -> String {
-        let mut line = self.summary.clone();
-        for cause in &self.causes {
+        let mut line = self.0.summary.clone();
+        for cause in &self.0.causes {
             line.extend([": ", cause]);
         }
-        for advice in &self.advice {
+        for advice in &self.0.advice {
             line.extend(["; ", &advice.to_string()]);
         }
         line
@@ -242,11 +244,11 @@ pub fn path_word(path: &str) -> String {
 /// The summary, an indented line per cause, then a line per piece of advice.
 impl Display for Message {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.summary)?;
-        for cause in &self.causes {
+        formatter.write_str(&self.0.summary)?;
+        for cause in &self.0.causes {
             write!(formatter, "\n{INDENT}{cause}")?;
         }
-        for advice in &self.advice {
+        for advice in &self.0.advice {
             write!(formatter, "\n{}", help_line(&advice.to_string()))?;
         }
         Ok(())
@@ -264,31 +266,6 @@ impl From<String> for Message {
         Self::new(text)
     }
 }
-
-//TRACE
-fn trace(kind: &str, text: &str) {
-    use std::io::Write;
-    if let Ok(mut file) = std::fs::File::options().append(true).open("/tmp/flat.log") {
-        let _ = file.write_all(format!("{kind} {text:?}\n").as_bytes());
-    }
-}
-fn trace_flat(text: &str) {
-    if text.contains("\nhelp: ") {
-        trace(
-            "FLAT",
-            &format!(
-                "{text} @@ {}",
-                std::backtrace::Backtrace::force_capture()
-                    .to_string()
-                    .lines()
-                    .filter(|l| l.contains("keyhost") && !l.contains(" at "))
-                    .take(9)
-                    .collect::<String>()
-            ),
-        );
-    }
-}
-//ENDTRACE
 
 /// The line for a piece of advice, which may also follow a command that succeeded.
 pub fn help_line(advice: &str) -> String {

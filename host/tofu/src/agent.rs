@@ -369,7 +369,7 @@ impl Agent {
             variable: secret.variable.clone(),
             config: session.path().to_owned(),
             other: other.path.clone(),
-            cause: cause.to_owned(),
+            cause,
         })
     }
 

@@ -36,7 +36,6 @@ mod check;
 mod provide;
 mod served_config;
 
-use std::slice;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -54,8 +53,6 @@ use keyhost_keys::storage;
 use keyhost_secrets::message::{Explain, Message};
 use zeroize::Zeroizing;
 
-use super::rules::key_check::tofu_command::{KeySource, check_inputs};
-use super::rules::plan_location;
 use crate::agent::journal::RequestError;
 use crate::agent::protocol::{AgentRequest, Role};
 use crate::agent::{Agent, Session};

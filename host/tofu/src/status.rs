@@ -429,7 +429,7 @@ impl From<Observed> for Reading {
 fn other_generation(team: &Team, readers: &Readers) -> String {
     let file = team.block.name();
     let current = team.file.contents.current().reference.number;
-    match generation_of(&readers) {
+    match generation_of(readers) {
         // In an old checkout, the key file is behind the state.
         Some(generation) if generation.number > current => format!(
             "it uses generation {}, but {file} ends at generation {current}",

@@ -22,7 +22,7 @@ pub(crate) fn run(command: &Bindings) -> anyhow::Result<()> {
         let world = command.kind.latest().world();
         let kind = command.kind.name();
         stderr::note(&format!("Build your component for the world {world}."));
-        stderr::help(&format!(
+        stderr::help(format!(
             "for a starting case file, run `keyhost new NAME --kind {kind} --language c`, and copy NAME/NAME.compliance.toml"
         ));
     }

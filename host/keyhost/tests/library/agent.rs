@@ -60,7 +60,7 @@ fn error_of_agent(kind: &str, blocks: &str, files: &[(&str, &str)]) -> Error {
 
     let address = format!("key_provider.{kind}.a").parse().expect("address");
     let result = Client::new(server.socket(), &path).provide(&address, &Purpose::Encrypt);
-    result.err().expect("an error")
+    result.expect_err("an error")
 }
 
 #[test]

@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 
 use keyhost_secrets::message::{Explain, Message, command, message};
 use keyhost_secrets::shown_text::sanitize;
-use serde::{Deserialize, Serialize};
 
 use crate::error::Blame;
 use crate::paths::{canonical, is_absent, module_name, shown};
@@ -17,7 +16,7 @@ pub const CUT_OFF: &str =
     "outside a Git repository, keyhost stops after 100,000 files and directories";
 
 /// keyhost cannot tell where a state is, or which key it must have.
-#[derive(Clone, Debug, thiserror::Error, Serialize, Deserialize)]
+#[derive(Clone, Debug, thiserror::Error)]
 #[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum UnitError {
@@ -120,16 +119,16 @@ pub enum UnitError {
     /// keyhost does not understand the command line of `tofu`, which may select another state.
     UnclearCommand {
         /// What the key depends on: `workspace` or `backend location`.
-        subject: String,
+        subject: &'static str,
         /// The part that is not understood.
         cause: String,
     },
     /// An option makes `tofu` write another file than the state that determined the key.
     OtherStateFile {
         /// What the key depends on: `module`, `workspace` or `backend location`.
-        subject: String,
+        subject: &'static str,
         /// The option's name.
-        option: String,
+        option: &'static str,
     },
     /// A directory is Terragrunt's copy of a unit that cannot be found.
     UnknownUnit(PathBuf),
@@ -151,7 +150,7 @@ pub enum UnitError {
         other: PathBuf,
         /// Why the value was not confirmed: it differs from what the variable's `command` or `file`
         /// in `config` yields, or that source cannot be read.
-        cause: String,
+        cause: &'static str,
     },
     /// Writing the state would make it unreadable for the module's own `encryption` block.
     OwnBlock {
@@ -196,7 +195,7 @@ pub enum UnitError {
     /// An option makes `tofu state` write a state without encryption.
     PlaintextStateFile {
         /// The option's name.
-        option: String,
+        option: &'static str,
     },
     /// No configuration is found for a directory, and there are too many files to rule out others.
     IncompleteSearch(PathBuf),

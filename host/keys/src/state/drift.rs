@@ -317,7 +317,9 @@ fn describe_recipients(stored: &Readers, configured: &Readers) -> Vec<Message> {
     // Older metadata only counts its age keys. They then match no configured key, but are not known
     // to differ either.
     if !extra.is_empty() && !stored.differs_from(configured) {
-        return vec![message!("the metadata does not identify its age recipients")];
+        return vec![message!(
+            "the metadata does not identify its age recipients"
+        )];
     }
 
     let mut lines = Vec::new();

@@ -4,9 +4,13 @@
 #[cfg(feature = "age")]
 pub use keyhost_native::age::members::{Key, PrivateKeys};
 #[cfg(not(feature = "age"))]
-pub(crate) use unavailable::{Key, PrivateKeys};
+pub use unavailable::{Key, PrivateKeys};
 
 #[cfg(not(feature = "age"))]
+#[allow(
+    missing_docs,
+    reason = "these stand for the items of `keyhost_native::age`"
+)]
 mod unavailable {
     use std::path::{Path, PathBuf};
     use std::sync::Arc;
@@ -20,42 +24,42 @@ mod unavailable {
     }
 
     #[derive(Clone, Debug)]
-    pub(crate) struct Key(std::convert::Infallible);
+    pub struct Key(std::convert::Infallible);
 
     impl Key {
-        pub(crate) fn parse(_: &str) -> Result<Self> {
+        pub fn parse(_: &str) -> Result<Self> {
             unavailable()
         }
 
-        pub(crate) fn parse_file(_: &[u8], _: &str) -> Result<(Vec<Self>, Vec<String>)> {
+        pub fn parse_file(_: &[u8], _: &str) -> Result<(Vec<Self>, Vec<String>)> {
             unavailable()
         }
 
-        pub(crate) fn of_block(_: &[String], _: Option<&Path>) -> Result<Vec<Self>> {
+        pub fn of_block(_: &[String], _: Option<&Path>) -> Result<Vec<Self>> {
             unavailable()
         }
 
-        pub(crate) fn encoded(&self) -> &str {
+        pub fn encoded(&self) -> &str {
             match self.0 {}
         }
 
-        pub(crate) fn description(&self) -> &Recipient {
+        pub fn description(&self) -> &Recipient {
             match self.0 {}
         }
 
-        pub(crate) fn is_post_quantum(&self, _: &Arc<dyn Prompter>) -> bool {
+        pub fn is_post_quantum(&self, _: &Arc<dyn Prompter>) -> bool {
             match self.0 {}
         }
 
-        pub(crate) fn with_comment(self, _: &str) -> Self {
+        pub fn with_comment(self, _: &str) -> Self {
             self
         }
 
-        pub(crate) fn wrap_secret(&self, _: &Secret, _: &Arc<dyn Prompter>) -> Result<Vec<u8>> {
+        pub fn wrap_secret(&self, _: &Secret, _: &Arc<dyn Prompter>) -> Result<Vec<u8>> {
             unavailable()
         }
 
-        pub(crate) fn wrap_data_key(
+        pub fn wrap_data_key(
             _: &[&Self],
             _: &[&Self],
             _: &Secret,
@@ -65,35 +69,30 @@ mod unavailable {
         }
     }
 
-    pub(crate) struct PrivateKeys;
+    pub struct PrivateKeys;
 
     impl PrivateKeys {
-        pub(crate) fn of_user(_: Option<Secret>, _: Option<PathBuf>) -> Self {
+        pub fn of_user(_: Option<Secret>, _: Option<PathBuf>) -> Self {
             Self
         }
 
-        pub(crate) fn unwrap_secret(
-            &self,
-            _: &[&[u8]],
-            _: bool,
-            _: &Arc<dyn Prompter>,
-        ) -> Result<Secret> {
+        pub fn unwrap_secret(&self, _: &[&[u8]], _: bool, _: &Arc<dyn Prompter>) -> Result<Secret> {
             unavailable()
         }
 
-        pub(crate) fn has_unusable_key(&self) -> bool {
+        pub fn has_unusable_key(&self) -> bool {
             false
         }
 
-        pub(crate) fn fit(&self, _: &[&[u8]]) -> bool {
+        pub fn fit(&self, _: &[&[u8]]) -> bool {
             false
         }
 
-        pub(crate) fn any_fits(&self, _: &[&[u8]], _: &Arc<dyn Prompter>) -> Result<bool> {
+        pub fn any_fits(&self, _: &[&[u8]], _: &Arc<dyn Prompter>) -> Result<bool> {
             unavailable()
         }
 
-        pub(crate) fn belong_to_member(&self, _: &[&[u8]]) -> bool {
+        pub fn belong_to_member(&self, _: &[&[u8]]) -> bool {
             false
         }
     }

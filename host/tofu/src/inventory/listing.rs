@@ -202,7 +202,10 @@ fn refuse_abandoned_list(tree: &Tree, new: &Path, located: &[&Destination]) -> R
         list.text.records().any(|record| !known.contains(record))
     };
 
-    for key_file in all_lists_in(tree).iter().map(|list| list.with_extension("")) {
+    for key_file in all_lists_in(tree)
+        .iter()
+        .map(|list| list.with_extension(""))
+    {
         if !key_file.exists()
             && let Some(list) = StateList::read(&key_file)?
             && has_other_line(&list)

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use keyhost_config::method::Method;
 use keyhost_config::target::TargetName;
-use keyhost_keys::envelope::{Contents, EnvelopeError, Kind};
+use keyhost_keys::envelope::{Contents, Kind};
 use keyhost_keys::error::{Result, failure, plain_failure};
 use keyhost_keys::file::{Access, LockedFile};
 use keyhost_keys::key_provider::output::Output;

@@ -13,7 +13,9 @@ use super::diagnosis::{ERRORED_STATE, ERRORED_TEST_STATE};
 use crate::agent::Agent;
 use crate::encryption::is_unencrypted;
 use crate::inventory::Inventory;
-use crate::state_resolution::backend::{Backend, STATE_FILE, describe_damaged, has_state_name, is_file_encrypted};
+use crate::state_resolution::backend::{
+    Backend, STATE_FILE, describe_damaged, has_state_name, is_file_encrypted,
+};
 use crate::state_resolution::lookup::Lookup;
 use crate::state_resolution::neighbour::is_neighbouring_site;
 use crate::state_resolution::tree::{Listing, Tree};
@@ -122,7 +124,9 @@ impl Leftovers {
         }
 
         found.retain(|files| {
-            let is_clean = files.unencrypted.is_empty() && files.unreadable.is_empty() && files.damaged.is_empty();
+            let is_clean = files.unencrypted.is_empty()
+                && files.unreadable.is_empty()
+                && files.damaged.is_empty();
             !is_clean && !lookup.excludes(&files.module)
         });
         found

@@ -47,11 +47,7 @@ pub(crate) fn check_command(
         return Ok(());
     };
     let cause = TWO_READINGS.to_owned();
-    Err(UnitError::UnclearCommand {
-        subject: subject.to_owned(),
-        cause,
-    }
-    .into())
+    Err(UnitError::UnclearCommand { subject, cause }.into())
 }
 
 /// The part of [`check_command`] for one reading of the command.
@@ -78,11 +74,7 @@ fn check_reading(lookup: &Lookup, config: &Config, site: &Site, caller: &Caller)
 
     // An argument that keyhost does not understand could select another workspace or location.
     match command.why_unclear() {
-        Some(cause) => Err(UnitError::UnclearCommand {
-            subject: subject.to_owned(),
-            cause,
-        }
-        .into()),
+        Some(cause) => Err(UnitError::UnclearCommand { subject, cause }.into()),
         None => Ok(()),
     }
 }
@@ -138,20 +130,13 @@ fn check_written_files(
         let is_plaintext = is_state_command && matches!(option, "state" | "state-out");
         let edits_copy = || file("state").is_some() && !paths.is_state(&path);
         if is_plaintext && !edits_copy() && encrypts() {
-            return Err(UnitError::PlaintextStateFile {
-                option: option.to_owned(),
-            }
-            .into());
+            return Err(UnitError::PlaintextStateFile { option }.into());
         }
 
         // The file may be a state or backup of a module, workspace or location with another key.
         if let Some(mismatch) = paths.mismatch(&path, config, workspace)? {
             let subject = mismatch.subject.name();
-            return Err(UnitError::OtherStateFile {
-                subject: subject.to_owned(),
-                option: option.to_owned(),
-            }
-            .into());
+            return Err(UnitError::OtherStateFile { subject, option }.into());
         }
     }
     Ok(())

@@ -126,7 +126,7 @@ fn a_chain_is_forgeable_if_one_of_its_providers_encrypts_to_public_keys() {
 #[test]
 fn skipped_recipients_are_reported_through_a_chain() {
     with_providers("", BLOCKS, |providers| {
-        let skipped = |name| skipped_recipients(&providers, &address(name)).expect(name);
+        let skipped = |name| skipped_recipients(providers, &address(name)).expect(name);
         assert_eq!(skipped("hkdf.of_public"), ["recipient 2: unsupported"]);
         assert_eq!(skipped("hkdf.of_static"), [""; 0]);
     });

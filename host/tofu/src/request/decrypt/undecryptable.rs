@@ -90,7 +90,7 @@ impl Undecryptable<'_> {
                 message.cause("it has no metadata under the names that this configuration uses");
         }
 
-        let help = self.errors().find_map(|error| provider_help(error));
+        let help = self.errors().find_map(provider_help);
         let message = message.or_help(help);
 
         let call = self.resolved.call;

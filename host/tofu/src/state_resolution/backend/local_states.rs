@@ -165,7 +165,10 @@ pub(crate) fn describe_damaged(path: &Path) -> Option<Message> {
 /// Whether a file with this error may still hold a state, unlike one that is empty or has another format.
 pub(crate) fn is_damage(error: &EnvelopeError) -> bool {
     use EnvelopeError::{ByteOrderMark, Malformed, Mixed, Utf16, Version};
-    matches!(error, Malformed(_) | ByteOrderMark | Utf16 | Mixed | Version)
+    matches!(
+        error,
+        Malformed(_) | ByteOrderMark | Utf16 | Mixed | Version
+    )
 }
 
 /// The metadata in a file's envelope, if it has one.

@@ -212,7 +212,7 @@ impl Access {
         for readers in self.states.iter().map(|state| &state.status.readers) {
             let team = team_part(readers);
             if team.recipients.iter().any(|key| person.is(key)) {
-                known.extend(generation_of(&readers).map(|generation| generation.id));
+                known.extend(generation_of(readers).map(|generation| generation.id));
             }
         }
         known

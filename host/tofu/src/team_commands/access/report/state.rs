@@ -73,7 +73,7 @@ impl Check<'_> {
     fn can_read(&self, readers: &Readers) -> bool {
         let mut keys = readers.recipients.iter().chain(&readers.recovery);
         keys.any(|key| self.person.is(key))
-            || generation_of(&readers).is_some_and(|generation| self.known.contains(&generation.id))
+            || generation_of(readers).is_some_and(|generation| self.known.contains(&generation.id))
     }
 
     /// The options with which `rekey` can re-encrypt a state. If it cannot, this adds a manual step
@@ -84,7 +84,7 @@ impl Check<'_> {
         let readers = &status.readers;
 
         let has_generation =
-            |contents: &Contents| generation_of(&readers).is_some_and(|own| contents.has(&own));
+            |contents: &Contents| generation_of(readers).is_some_and(|own| contents.has(&own));
         let own = state.file.as_ref().and_then(|path| self.files.get(path));
         let lacks_generation = !own.is_some_and(has_generation);
 
