@@ -26,6 +26,11 @@ UNIT = """remote_state {
 """
 
 
+def guard(root: Path, setup: Setup) -> None:
+    """Add the guards and the list of states, without which `status --check` fails."""
+    Command(root, ["keyhost", "init"], setup.environment).run()
+
+
 def repository(context: Context, server: Backend, setup: Setup, count: int) -> Path:
     """Create modules that are not initialized, and put their states into the backend."""
     root, state, states = context.directory(setup.files), plain_state(context), []
@@ -37,8 +42,7 @@ def repository(context: Context, server: Backend, setup: Setup, count: int) -> P
         states[-1].write_text(state)
     if setup.files:
         encrypt(root, setup, states)
-        # `status --check` fails for a module without a guard.
-        Command(root, ["keyhost", "init"], setup.environment).run()
+        guard(root, setup)
     return root
 
 
@@ -88,6 +92,7 @@ def with_backend(context: Context, setup: Setup) -> list[list[str]]:
 
 def status_of_units(context: Context, setup: Setup, count: int) -> Command:
     root = units(context, setup, count, UNIT)
+    guard(root, setup)
     clean = Command(root, ["sh", "-c", "rm -rf */.terragrunt-cache"])
     return replace(commands(root, setup)[STATUS], prepare=clean.run)
 
@@ -123,6 +128,7 @@ def with_large_state(context: Context, setup: Setup) -> None:
         for name in ["plain", "encrypted"]:
             write_state(server.states / name, size * MB)
         encrypt(root, setup, [server.states / "encrypted"])
+        guard(root, setup)
 
         lines = {
             "`tofu state list`": Command(plain, ["tofu", "state", "list"], stdout=os.devnull),

@@ -35,7 +35,7 @@ def create(context: Context) -> dict[str, Setup]:
     Command(context.home, ["ssh-keygen", "-t", "ed25519", "-N", "", "-f", identity]).run()
     public_key = identity.with_suffix(".pub")
     secret = {"KEYHOST_VAR_passphrase": PASSPHRASE}
-    variable = 'variable "passphrase" {}\n'
+    variable = 'variable "passphrase" { sensitive = true }\n'
     pbkdf2 = variable + context.pbkdf2().replace(f'"{PASSPHRASE}"', "var.passphrase")
     team_block = r'key_provider "team" "main" { file = "keyhost.team" }\n\g<0>'
     member = re.sub('key_provider "pbkdf2"', team_block, pbkdf2)
