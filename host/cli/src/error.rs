@@ -112,7 +112,7 @@ pub(crate) const EXIT_CODES: &str = "\
 Exit codes:
   0  success
   1  an operation or check failed
-  2  invalid usage
+  2  invalid usage, except of `exec`, which exits with 1
   3  invalid configuration
   4  a component cannot be loaded (file, digest, signature, imports or world)";
 
@@ -154,10 +154,23 @@ pub(crate) fn exit_code(error: &anyhow::Error) -> u8 {
         FAILED
     } else if error.is::<Refused>() || matches!(error.downcast_ref(), Some(NotCompliant::Refused)) {
         REFUSED
-    } else if error.is::<UsageError>() || error.is::<UnknownName>() || error.is::<InvalidHost>() {
+    } else if error.is::<clap::Error>()
+        || error.is::<UsageError>()
+        || error.is::<UnknownName>()
+        || error.is::<InvalidHost>()
+    {
         USAGE
     } else {
         FAILED
+    }
+}
+
+/// Like [`exit_code`], but only the command of `exec` can cause a 2. With `tofu plan
+/// -detailed-exitcode`, that code means a successful plan with changes, and a job would go on.
+pub(crate) fn exit_code_of_exec(error: &anyhow::Error) -> u8 {
+    match exit_code(error) {
+        USAGE if !error.is::<CommandEnded>() => FAILED,
+        code => code,
     }
 }
 

@@ -43,6 +43,18 @@ impl Invocation {
             _ => Self::Program(normalize_options(arguments)),
         }
     }
+
+    /// Whether this is meant as `keyhost exec`. It looks for the word, because the parser stops at
+    /// a misspelled option before the command's name.
+    pub(crate) fn names_exec(&self) -> bool {
+        let Self::Program(arguments) = self else {
+            return false;
+        };
+        arguments
+            .iter()
+            .take_while(|argument| **argument != "--")
+            .any(|argument| argument == "exec")
+    }
 }
 
 /// Converts a helper call to `keyhost credentials`. The last two arguments are the protocol's verb

@@ -48,7 +48,13 @@ fn main() -> ExitCode {
         .var(cli::COMPLETION_VARIABLE)
         .complete();
 
-    let result = match invocation::Invocation::of(std::env::args_os()) {
+    let invocation = invocation::Invocation::of(std::env::args_os());
+    let exit_code = if invocation.names_exec() {
+        error::exit_code_of_exec
+    } else {
+        error::exit_code
+    };
+    let result = match invocation {
         invocation::Invocation::Program(arguments) => as_program(arguments),
         invocation::Invocation::Helper(arguments) => as_helper(arguments),
         invocation::Invocation::Shim(arguments) => shim::run(arguments),
@@ -57,12 +63,21 @@ fn main() -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            // A `CommandEnded` failure has already been reported, by this process or by a child.
-            if !error.is::<error::CommandEnded>() {
-                stderr::error(&error);
-            }
-            error::exit_code(&error).into()
+            report(&error);
+            exit_code(&error).into()
         }
+    }
+}
+
+fn report(error: &anyhow::Error) {
+    // A `CommandEnded` failure has already been reported, by this process or by a child.
+    if error.is::<error::CommandEnded>() {
+        return;
+    }
+
+    match error.downcast_ref::<clap::Error>() {
+        Some(usage) => drop(usage.print()),
+        None => stderr::error(error),
     }
 }
 
@@ -76,7 +91,7 @@ fn as_program(arguments: Vec<std::ffi::OsString>) -> anyhow::Result<()> {
     match parsed {
         Ok(cli) => commands::run(cli),
         Err(error) if quotes_key(&error) => Err(without_key(&error)),
-        Err(error) if error.use_stderr() => error.exit(),
+        Err(error) if error.use_stderr() => Err(error.into()),
         Err(help) => files::print_with(&|_| help.print()),
     }
 }

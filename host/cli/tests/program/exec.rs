@@ -287,7 +287,7 @@ fn only_chosen_outputs_are_exported_and_keyhost_inputs_are_removed() {
     let output = run(command.env("TF_VAR_key", "a"), b"");
     assert!(has(&output, "TF_VAR_key=a") && has(&output, "KEYHOST_VAR_key="));
     let unknown = fixture.run(&[SESSION, "--env", "T=nothing", "--", "true"]);
-    assert_eq!(unknown.code, Some(2));
+    assert_eq!(unknown.code, Some(1));
     assert!(
         unknown.stderr.contains("unknown output nothing"),
         "{}",
@@ -298,7 +298,7 @@ fn only_chosen_outputs_are_exported_and_keyhost_inputs_are_removed() {
         &[SESSION, "--", "true"],
     ] {
         let wrong = fixture.run(arguments);
-        assert_eq!(wrong.code, Some(2), "{}", wrong.stderr);
+        assert_eq!(wrong.code, Some(1), "{}", wrong.stderr);
         assert!(wrong.stderr.contains("--env"), "{}", wrong.stderr);
     }
     assert_eq!(fixture.leases(), [""; 0]);
@@ -502,7 +502,7 @@ fn a_failure_to_open_or_run_leaves_no_lease_open() {
             .stderr
             .contains("failed to run /nonexistent/program")
     );
-    assert_eq!(fixture.run(&[SESSION]).code, Some(2));
+    assert_eq!(fixture.run(&[SESSION]).code, Some(1));
     assert_eq!(fixture.leases(), [""; 0]);
 }
 
@@ -875,7 +875,7 @@ fn invalid_arguments_are_refused_and_leave_no_lease() {
         ),
     ] {
         let output = fixture.run(arguments);
-        assert_eq!(output.code, Some(2), "{}", output.stderr);
+        assert_eq!(output.code, Some(1), "{}", output.stderr);
         assert!(
             output.stderr.contains(expected_message),
             "{}",
