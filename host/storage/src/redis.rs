@@ -1,24 +1,24 @@
 //! The Redis store.
 
+mod connection;
 mod failure;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeSet;
+use std::fmt;
 use std::path::Path;
 use std::time::Duration;
-use std::{fmt, mem};
 
 use keyhost_secrets::{file, shown_text, text};
 use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode, utf8_percent_encode};
-use redis::{
-    Client, ClientTlsConfig, Cmd, Connection, ConnectionAddr, ConnectionInfo, ConnectionLike,
-    FromRedisValue, IntoConnectionInfo, RedisError, TlsCertificates, cmd, parse_redis_url,
-};
+use redis::{Cmd, ConnectionAddr, FromRedisValue, IntoConnectionInfo, cmd, parse_redis_url};
+use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
+use self::connection::{Connection, MAXIMUM_RESPONSE_SIZE, Server, Tls};
+use self::failure::Failure;
 use crate::error::{MAXIMUM_VALUE_LENGTH, StorageError, check_length};
 use crate::storage::Storage;
 
@@ -26,6 +26,9 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A hint for how many keys the server examines in one `SCAN` call.
 const SCAN_COUNT: usize = 1000;
+
+/// The limit on the `SCAN` calls of one listing, which is enough for about 100 million keys.
+const MAXIMUM_SCANS: usize = 100_000;
 
 /// The characters to percent-encode. They include the separator `:` and every character that is
 /// special in a `SCAN` pattern.
@@ -41,8 +44,7 @@ const MAXIMUM_PEM_SIZE: usize = 8 << 20;
 /// open between operations. The URL's user name and password stay in memory until the store is
 /// dropped.
 pub struct RedisStorage {
-    client: Client,
-    certificates: TlsCertificates,
+    server: Server,
     /// `HOST:PORT`
     place: String,
     timeout: Duration,
@@ -54,19 +56,11 @@ impl RedisStorage {
     /// scheme selects TLS, and verifies the server against the system's root certificates. The
     /// first operation opens the connection.
     pub fn new(url: &str) -> Result<Self, StorageError> {
-        let info = parse_url(url)?;
-        let place = host_and_port(info.addr());
-        let client = Client::open(info).map_err(|_| invalid_url("the URL is malformed"))?;
-        if is_tls(client.get_connection_info().addr()) {
-            install_crypto_provider();
-        }
+        let server = parse_url(url)?;
+        let place = host_and_port(&server);
 
         Ok(Self {
-            client,
-            certificates: TlsCertificates {
-                client_tls: None,
-                root_cert: None,
-            },
+            server,
             place,
             timeout: TIMEOUT,
             idle: Mutex::new(None),
@@ -79,13 +73,18 @@ impl RedisStorage {
     /// [`StorageError::Authority`] if the file is unreadable or has no valid certificate, and
     /// [`StorageError::Address`] if the store does not use TLS.
     pub fn with_ca(mut self, path: &Path) -> Result<Self, StorageError> {
-        self.require_tls()?;
+        let tls = self.tls()?;
 
         let unusable = |reason: String| StorageError::Authority(shown_text::path(path), reason);
-        let pem = read_pem::<CertificateDer<'_>>(path, "certificate").map_err(unusable)?;
-        self.certificates.root_cert = Some(pem);
-        self.rebuild_client()
-            .map_err(|_| unusable("the file contains an invalid certificate".to_owned()))
+        let mut roots = RootCertStore::empty();
+        for certificate in read_pem(path, "certificate").map_err(unusable)? {
+            roots
+                .add(certificate)
+                .map_err(|_| unusable("the file contains an invalid certificate".to_owned()))?;
+        }
+
+        tls.roots = Some(roots);
+        Ok(self)
     }
 
     /// Authenticates with a PEM certificate chain and its PEM private key.
@@ -97,35 +96,25 @@ impl RedisStorage {
         certificate: &Path,
         key: &Path,
     ) -> Result<Self, StorageError> {
-        self.require_tls()?;
-
         let place = self.place.clone();
+        let tls = self.tls()?;
+
         let unusable = |path, reason: String| {
             let reason = format!("cannot use {}: {reason}", shown_text::path(path));
             StorageError::Unavailable(place.clone(), reason.into())
         };
-        self.certificates.client_tls = Some(ClientTlsConfig {
-            client_cert: read_pem::<CertificateDer<'_>>(certificate, "certificate")
-                .map_err(|reason| unusable(certificate, reason))?,
-            client_key: read_pem::<PrivateKeyDer<'_>>(key, "unencrypted private key")
-                .map_err(|reason| unusable(key, reason))?,
-        });
+        let chain =
+            read_pem(certificate, "certificate").map_err(|reason| unusable(certificate, reason))?;
+        let mut keys =
+            read_pem(key, "unencrypted private key").map_err(|reason| unusable(key, reason))?;
 
-        self.rebuild_client()
-            .map_err(|_| unusable(certificate, "invalid PEM".to_owned()))
+        tls.identity = Some((chain, keys.remove(0)));
+        Ok(self)
     }
 
-    fn require_tls(&self) -> Result<(), StorageError> {
-        if !is_tls(self.client.get_connection_info().addr()) {
-            return Err(invalid_url("a certificate file needs rediss://"));
-        }
-        Ok(())
-    }
-
-    fn rebuild_client(self) -> Result<Self, RedisError> {
-        let info = self.client.get_connection_info().clone();
-        let client = Client::build_with_tls(info, self.certificates.clone())?;
-        Ok(Self { client, ..self })
+    fn tls(&mut self) -> Result<&mut Tls, StorageError> {
+        let tls = self.server.tls.as_mut();
+        tls.ok_or_else(|| invalid_url("a certificate file needs rediss://"))
     }
 
     /// Overrides the default timeout of 5 s for connecting and for each response. Must not be zero.
@@ -137,9 +126,9 @@ impl RedisStorage {
 
     fn execute<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, StorageError> {
         let mut connection = self.connection()?;
-        let response = command
-            .query(&mut connection)
-            .map_err(|error| self.map_error(&error))?;
+        let response = connection
+            .query(command)
+            .map_err(|failure| self.explain(failure))?;
 
         // Reuse the connection only after a success. After an error, a late response could be
         // mistaken for the next command's.
@@ -153,23 +142,48 @@ impl RedisStorage {
 
         // Check the connection first instead of retrying, because a write must not be sent twice.
         if let Some(mut connection) = idle
-            && connection.check_connection()
+            && connection.query::<()>(&cmd("PING")).is_ok()
         {
             return Ok(connection);
         }
 
-        self.connect().map_err(|error| self.map_error(&error))
+        Connection::open(&self.server, self.timeout).map_err(|failure| self.explain(failure))
     }
 
-    fn connect(&self) -> Result<Connection, RedisError> {
-        let connection = self.client.get_connection_with_timeout(self.timeout)?;
-        connection.set_read_timeout(Some(self.timeout))?;
-        connection.set_write_timeout(Some(self.timeout))?;
-        Ok(connection)
+    /// Lists a bucket with at most `scans` calls. The server chooses each cursor and name, so
+    /// neither their number nor their size can be left to it.
+    fn scan(&self, bucket: &str, scans: usize) -> Result<Vec<String>, StorageError> {
+        let pattern = name_pattern(bucket);
+        // Collect into a set, because SCAN can return a key more than once.
+        let mut keys = BTreeSet::new();
+        let mut cursor = 0;
+        let mut size = 0;
+
+        for _ in 0..scans {
+            let mut scan = cmd("SCAN");
+            scan.arg(cursor)
+                .arg("MATCH")
+                .arg(&pattern)
+                .arg("COUNT")
+                .arg(SCAN_COUNT);
+            let (next, names): (u64, Vec<Vec<u8>>) = self.execute(&scan)?;
+
+            size += names.iter().map(Vec::len).sum::<usize>();
+            if size > MAXIMUM_RESPONSE_SIZE {
+                return Err(self.explain(Failure::ResponseTooLong));
+            }
+            keys.extend(names.iter().filter_map(|name| decode_name(bucket, name)));
+
+            if next == 0 {
+                return Ok(keys.into_iter().collect());
+            }
+            cursor = next;
+        }
+        Err(self.explain(Failure::EndlessListing))
     }
 
-    fn map_error(&self, error: &RedisError) -> StorageError {
-        failure::to_storage_error(&self.place, self.timeout, error)
+    fn explain(&self, failure: Failure) -> StorageError {
+        failure.into_storage_error(&self.place, self.timeout)
     }
 }
 
@@ -213,26 +227,7 @@ impl Storage for RedisStorage {
     }
 
     fn keys(&self, bucket: &str) -> Result<Vec<String>, StorageError> {
-        let pattern = name_pattern(bucket);
-        // Collect into a set, because SCAN can return a key more than once.
-        let mut keys = BTreeSet::new();
-        let mut cursor = 0;
-
-        loop {
-            let mut scan = cmd("SCAN");
-            scan.arg(cursor)
-                .arg("MATCH")
-                .arg(&pattern)
-                .arg("COUNT")
-                .arg(SCAN_COUNT);
-            let (next, names): (u64, Vec<Vec<u8>>) = self.execute(&scan)?;
-            keys.extend(names.iter().filter_map(|name| decode_name(bucket, name)));
-
-            if next == 0 {
-                return Ok(keys.into_iter().collect());
-            }
-            cursor = next;
-        }
+        self.scan(bucket, MAXIMUM_SCANS)
     }
 }
 
@@ -246,16 +241,8 @@ impl fmt::Debug for RedisStorage {
     }
 }
 
-/// Installs *ring* as the default cryptography provider. rustls panics if several providers are
-/// compiled in and none is the default.
-fn install_crypto_provider() {
-    // An error means that the process has already installed one.
-    #[allow(deprecated, reason = "ring avoids a second cryptography library")]
-    let _ = rustls::crypto::ring::default_provider().install_default();
-}
-
 /// Parses a Redis URL, which can contain a password.
-fn parse_url(url: &str) -> Result<ConnectionInfo, StorageError> {
+fn parse_url(url: &str) -> Result<Server, StorageError> {
     // Discard the parsers' errors, because they could quote the password.
     let url = parse_redis_url(url).ok_or_else(|| invalid_url("the URL is malformed"))?;
     if !matches!(url.scheme(), "redis" | "rediss") {
@@ -265,25 +252,29 @@ fn parse_url(url: &str) -> Result<ConnectionInfo, StorageError> {
         return Err(invalid_url("the URL must not have a fragment (#)"));
     }
 
-    url.into_connection_info()
-        .map_err(|_| invalid_url("invalid host, port or database number"))
+    let info = url
+        .into_connection_info()
+        .map_err(|_| invalid_url("invalid host, port or database number"))?;
+    let (host, port, tls) = match info.addr().clone() {
+        ConnectionAddr::Tcp(host, port) => (host, port, None),
+        ConnectionAddr::TcpTls { host, port, .. } => (host, port, Some(Tls::default())),
+        _ => return Err(invalid_url("the URL is malformed")),
+    };
+
+    Ok(Server {
+        host,
+        port,
+        tls,
+        login: info.redis_settings().clone(),
+    })
 }
 
-fn host_and_port(address: &ConnectionAddr) -> String {
-    match address {
-        ConnectionAddr::Tcp(host, port) | ConnectionAddr::TcpTls { host, port, .. } => {
-            if host.contains(':') {
-                format!("[{host}]:{port}")
-            } else {
-                format!("{host}:{port}")
-            }
-        }
-        _ => "the Redis server".to_owned(),
+fn host_and_port(Server { host, port, .. }: &Server) -> String {
+    if host.contains(':') {
+        format!("[{host}]:{port}")
+    } else {
+        format!("{host}:{port}")
     }
-}
-
-fn is_tls(address: &ConnectionAddr) -> bool {
-    matches!(address, ConnectionAddr::TcpTls { .. })
 }
 
 fn invalid_url(reason: &str) -> StorageError {
@@ -316,11 +307,16 @@ fn name_prefix(bucket: &str) -> String {
     format!("keyhost:{}:", utf8_percent_encode(bucket, ENCODED))
 }
 
-/// Reads a PEM file that contains at least one `T`, called `item` in the error.
-fn read_pem<T: PemObject>(path: &Path, item: &str) -> Result<Vec<u8>, String> {
+/// Reads each `T` of a PEM file. There must be at least one, called `item` in the error.
+fn read_pem<T: PemObject>(path: &Path, item: &str) -> Result<Vec<T>, String> {
     let pem = file::read_stream(path, MAXIMUM_PEM_SIZE).and_then(|bytes| text::decode(&bytes));
-    let mut pem = pem.map_err(|error| error.to_string())?;
+    let pem = pem.map_err(|error| error.to_string())?;
 
-    T::from_pem_slice(pem.as_bytes()).map_err(|_| format!("the file contains no {item}"))?;
-    Ok(mem::take(&mut *pem).into_bytes())
+    let items: Vec<T> = T::pem_slice_iter(pem.as_bytes())
+        .collect::<Result<_, _>>()
+        .map_err(|_| "the file is not valid PEM".to_owned())?;
+    if items.is_empty() {
+        return Err(format!("the file contains no {item}"));
+    }
+    Ok(items)
 }

@@ -1,42 +1,76 @@
 //! Translates Redis errors into messages for the user.
 
+use std::io;
 use std::time::Duration;
 
 use keyhost_secrets::message::{Explain, Message, message};
 use redis::{ErrorKind, RedisError};
 
+use super::connection::MAXIMUM_RESPONSE_SIZE;
 use crate::error::StorageError;
 
 /// The longest error code from the server that a message quotes, in bytes.
 const MAXIMUM_CODE_LENGTH: usize = 16;
 
+/// Why an operation on the server failed.
+pub(super) enum Failure {
+    Authentication,
+    Select,
+    /// The client's certificate and key cannot be used.
+    Identity(rustls::Error),
+    ResponseTooLong,
+    EndlessListing,
+    Redis(RedisError),
+}
+
+impl From<RedisError> for Failure {
+    fn from(error: RedisError) -> Self {
+        Self::Redis(error)
+    }
+}
+
+impl From<io::Error> for Failure {
+    fn from(error: io::Error) -> Self {
+        Self::Redis(error.into())
+    }
+}
+
+impl Failure {
+    pub(super) fn into_storage_error(self, location: &str, timeout: Duration) -> StorageError {
+        let unavailable = |reason| StorageError::Unavailable(location.to_owned(), reason);
+        let failed = |reason| StorageError::Failed(location.to_owned(), reason);
+
+        match self {
+            Self::Authentication => unavailable(authentication_failed()),
+            Self::Select => unavailable(select_failed()),
+            Self::Identity(rustls::Error::InconsistentKeys(_)) => {
+                unavailable(message!("client_key does not belong to client_certificate"))
+            }
+            Self::Identity(error) => unavailable(message!(
+                "cannot use client_certificate and client_key: {error}"
+            )),
+            Self::ResponseTooLong => failed(message!(
+                "the server's response exceeds the limit of {} MiB",
+                MAXIMUM_RESPONSE_SIZE >> 20,
+                help = "check that the URL names your Redis server"
+            )),
+            Self::EndlessListing => failed(message!(
+                "the server's list of keys does not end",
+                help = "use a database with fewer than 100 million keys"
+            )),
+            Self::Redis(error) => from_redis(location, timeout, &error),
+        }
+    }
+}
+
 /// Converts a Redis error. The result omits the server's message, because that can echo the
 /// request, including a password or a value.
-pub(super) fn to_storage_error(
-    location: &str,
-    timeout: Duration,
-    error: &RedisError,
-) -> StorageError {
+fn from_redis(location: &str, timeout: Duration, error: &RedisError) -> StorageError {
     let unavailable =
         |reason: Message| StorageError::Unavailable(location.to_owned(), reason.explain());
 
-    if error.kind() == ErrorKind::AuthenticationFailed {
-        return unavailable(authentication_failed());
-    }
     if error.kind() == ErrorKind::Io {
         return unavailable(connection_reason(timeout, error));
-    }
-
-    // The `redis` crate has no error kind for a failed SELECT or a mismatched TLS client key, so
-    // look for them in the message.
-    let message = error.to_string();
-    if message.contains("refused to switch database")
-        && !message.contains("Authentication required")
-    {
-        return unavailable(select_failed());
-    }
-    if message.contains("KeyMismatch") {
-        return unavailable(message!("client_key does not belong to client_certificate"));
     }
 
     match error.code() {

@@ -1,7 +1,7 @@
 mod server;
 
-use std::io::{Read, Write};
-use std::net::TcpListener;
+use std::io::{self, Read, Write};
+use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -23,6 +23,27 @@ fn unavailable_message(storage: &RedisStorage) -> String {
         "{error:?}"
     );
     error.to_string()
+}
+
+/// Starts a server that passes each request to `respond`, and returns its `HOST:PORT`.
+fn mock(respond: fn(&str, &mut TcpStream) -> io::Result<()>) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a port is free");
+    let address = listener.local_addr().expect("local address");
+    thread::spawn(move || {
+        for stream in listener.incoming() {
+            let mut stream = stream.expect("a client connects");
+            let mut request = [0; 4096];
+            while let Ok(length @ 1..) = stream.read(&mut request) {
+                let _ = respond(&String::from_utf8_lossy(&request[..length]), &mut stream);
+            }
+        }
+    });
+    address.to_string()
+}
+
+/// The store of a [`mock`], with a timeout that a busy machine does not reach.
+fn patient_storage(address: &str) -> RedisStorage {
+    storage(&format!("redis://{address}")).with_timeout(Duration::from_secs(600))
 }
 
 #[test]
@@ -154,20 +175,78 @@ fn times_out_if_the_server_never_responds() {
 }
 
 #[test]
-fn errors_omit_a_password_that_the_server_echoes() {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a port is free");
-    let port = listener.local_addr().expect("local address").port();
-    thread::spawn(move || {
-        for stream in listener.incoming() {
-            let mut stream = stream.expect("a client connects");
-            let mut request = [0; 4096];
-            while stream.read(&mut request).is_ok_and(|length| length > 0) {
-                let response = b"-ERR unknown command `AUTH`, with args: `the-pa55`\r\n";
-                let _ = stream.write_all(&response.repeat(4));
-            }
+fn times_out_if_a_response_arrives_slowly() {
+    let address = mock(|_, stream| {
+        stream.write_all(b"$1000\r\n")?;
+        for _ in 0..1000 {
+            stream.write_all(b"x")?;
+            thread::sleep(Duration::from_millis(10));
         }
+        stream.write_all(b"\r\n")
     });
-    let storage = storage(&format!("redis://:the-pa55@127.0.0.1:{port}"));
+    let storage = storage(&format!("redis://{address}")).with_timeout(Duration::from_millis(200));
+    let message = unavailable_message(&storage);
+    assert!(message.contains("timed out after 0.2 s"), "{message}");
+}
+
+#[test]
+fn refuses_a_response_above_the_size_limit() {
+    let address = mock(|_, stream| {
+        stream.write_all(b"$999999999999\r\n")?;
+        stream.write_all(&vec![b'x'; 32 << 20])?;
+        stream.shutdown(Shutdown::Both)
+    });
+    let error = patient_storage(&address).get("b", "k");
+    let message = error.expect_err("the response is too long").to_string();
+    assert!(message.contains("exceeds the limit of 16 MiB"), "{message}");
+}
+
+#[test]
+fn refuses_a_listing_that_does_not_end() {
+    let address = mock(|_, stream| stream.write_all(b"*2\r\n$1\r\n7\r\n*0\r\n"));
+    let error = patient_storage(&address).scan("b", 10);
+    let message = error
+        .expect_err("the cursor never returns to 0")
+        .to_string();
+    assert!(message.contains("does not end"), "{message}");
+}
+
+#[test]
+fn refuses_a_listing_above_the_size_limit() {
+    let address = mock(|request, stream| {
+        if request.contains("PING") {
+            return stream.write_all(b"+PONG\r\n");
+        }
+        let name = "x".repeat(1 << 20);
+        let length = name.len();
+        write!(stream, "*2\r\n$1\r\n7\r\n*1\r\n${length}\r\n{name}\r\n")
+    });
+    let error = patient_storage(&address).scan("b", 20);
+    let message = error.expect_err("the names are too long").to_string();
+    assert!(message.contains("exceeds the limit of 16 MiB"), "{message}");
+}
+
+#[test]
+fn logs_in_to_a_server_that_has_no_users() {
+    let address = mock(|request, stream| {
+        stream.write_all(match request {
+            "*2\r\n$4\r\nAUTH\r\n$4\r\npa55\r\n" => b"+OK\r\n",
+            _ if request.contains("AUTH") => {
+                b"-ERR wrong number of arguments for 'auth' command\r\n"
+            }
+            _ => b":1\r\n",
+        })
+    });
+    let storage = patient_storage(&format!("user:pa55@{address}"));
+    assert!(storage.exists("b", "k").expect("the login succeeds"));
+}
+
+#[test]
+fn errors_omit_a_password_that_the_server_echoes() {
+    let address = mock(|_, stream| {
+        stream.write_all(b"-ERR unknown command `AUTH`, with args: `the-pa55`\r\n")
+    });
+    let storage = storage(&format!("redis://:the-pa55@{address}"));
     let error = storage
         .set("b", "k", b"v")
         .expect_err("the server returns only errors");
