@@ -112,7 +112,7 @@ pub(crate) const EXIT_CODES: &str = "\
 Exit codes:
   0  success
   1  an operation or check failed
-  2  invalid usage, except of `exec`, which exits with 1
+  2  invalid usage (`exec` exits with 1 instead)
   3  invalid configuration
   4  a component cannot be loaded (file, digest, signature, imports or world)";
 
@@ -165,13 +165,9 @@ pub(crate) fn exit_code(error: &anyhow::Error) -> u8 {
     }
 }
 
-/// Like [`exit_code`], but only the command of `exec` can cause a 2. With `tofu plan
-/// -detailed-exitcode`, that code means a successful plan with changes, and a job would go on.
-pub(crate) fn exit_code_of_exec(error: &anyhow::Error) -> u8 {
-    match exit_code(error) {
-        USAGE if !error.is::<CommandEnded>() => FAILED,
-        code => code,
-    }
+/// Whether keyhost was used wrongly, as opposed to a child process that exited with the same code.
+pub(crate) fn is_own_usage_error(error: &anyhow::Error) -> bool {
+    exit_code(error) == USAGE && !error.is::<CommandEnded>()
 }
 
 /// The message of an error and of its chain of sources.

@@ -4,8 +4,10 @@ use std::ffi::OsString;
 use std::mem;
 use std::path::Path;
 
+use clap::Subcommand;
 use keyhost_tofu::program::is_named_tofu;
 
+use crate::cli::Command;
 use crate::error::UsageError;
 
 /// The file name under which `tofu` and Terraform look for the credentials helper. They also accept
@@ -43,18 +45,24 @@ impl Invocation {
             _ => Self::Program(normalize_options(arguments)),
         }
     }
+}
 
-    /// Whether this is meant as `keyhost exec`. It looks for the word, because the parser stops at
-    /// a misspelled option before the command's name.
-    pub(crate) fn names_exec(&self) -> bool {
-        let Self::Program(arguments) = self else {
-            return false;
-        };
-        arguments
-            .iter()
-            .take_while(|argument| **argument != "--")
-            .any(|argument| argument == "exec")
+/// Whether a command line that does not parse is meant as `keyhost exec`. The parser stops at a
+/// misspelled option before the command's name, and that name may be misspelled or missing too.
+pub(crate) fn is_meant_as_exec(arguments: &[OsString]) -> bool {
+    let commands: Vec<_> = arguments
+        .iter()
+        .take_while(|argument| **argument != "--")
+        .filter_map(|argument| argument.to_str())
+        .filter(|word| Command::has_subcommand(word))
+        .collect();
+    if !commands.is_empty() {
+        return commands.contains(&"exec");
     }
+
+    arguments
+        .iter()
+        .any(|argument| argument == "--" || argument == "-detailed-exitcode")
 }
 
 /// Converts a helper call to `keyhost credentials`. The last two arguments are the protocol's verb

@@ -48,13 +48,7 @@ fn main() -> ExitCode {
         .var(cli::COMPLETION_VARIABLE)
         .complete();
 
-    let invocation = invocation::Invocation::of(std::env::args_os());
-    let exit_code = if invocation.names_exec() {
-        error::exit_code_of_exec
-    } else {
-        error::exit_code
-    };
-    let result = match invocation {
+    let result = match invocation::Invocation::of(std::env::args_os()) {
         invocation::Invocation::Program(arguments) => as_program(arguments),
         invocation::Invocation::Helper(arguments) => as_helper(arguments),
         invocation::Invocation::Shim(arguments) => shim::run(arguments),
@@ -64,7 +58,7 @@ fn main() -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             report(&error);
-            exit_code(&error).into()
+            error::exit_code(&error).into()
         }
     }
 }
@@ -88,11 +82,25 @@ fn as_program(arguments: Vec<std::ffi::OsString>) -> anyhow::Result<()> {
 
     let parsed = cli::Cli::try_parse_from(&arguments)
         .map_err(|error| cli::help::complete(error, &arguments));
-    match parsed {
+    let is_exec = match &parsed {
+        Ok(cli) => matches!(cli.command, cli::Command::Exec(_)),
+        Err(_) => invocation::is_meant_as_exec(&arguments),
+    };
+    let result = match parsed {
         Ok(cli) => commands::run(cli),
         Err(error) if quotes_key(&error) => Err(without_key(&error)),
         Err(error) if error.use_stderr() => Err(error.into()),
         Err(help) => files::print_with(&|_| help.print()),
+    };
+
+    // `tofu plan -detailed-exitcode` exits with 2 for a plan with changes. If keyhost used that code
+    // for its own error, a job would go on as if `tofu` had run.
+    match result {
+        Err(error) if is_exec && error::is_own_usage_error(&error) => {
+            report(&error);
+            Err(error::CommandEnded(error::FAILED).into())
+        }
+        result => result,
     }
 }
 
