@@ -312,11 +312,9 @@ fn read_pem<T: PemObject>(path: &Path, item: &str) -> Result<Vec<T>, String> {
     let pem = file::read_stream(path, MAXIMUM_PEM_SIZE).and_then(|bytes| text::decode(&bytes));
     let pem = pem.map_err(|error| error.to_string())?;
 
-    let items: Vec<T> = T::pem_slice_iter(pem.as_bytes())
-        .collect::<Result<_, _>>()
-        .map_err(|_| "the file is not valid PEM".to_owned())?;
-    if items.is_empty() {
-        return Err(format!("the file contains no {item}"));
+    // The headers of an encrypted PKCS#1 key cause a parse error, which needs the same message.
+    match T::pem_slice_iter(pem.as_bytes()).collect::<Result<Vec<_>, _>>() {
+        Ok(items) if !items.is_empty() => Ok(items),
+        _ => Err(format!("the file contains no {item}")),
     }
-    Ok(items)
 }

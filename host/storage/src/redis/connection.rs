@@ -37,12 +37,13 @@ pub(super) struct Tls {
 
 impl Tls {
     fn client(&self, host: &str) -> Result<ClientConnection, Failure> {
+        let roots = self.roots.clone().map_or_else(system_roots, Ok)?;
         #[allow(deprecated, reason = "ring avoids a second cryptography library")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let builder = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .map_err(RedisError::from)?
-            .with_root_certificates(self.roots.clone().unwrap_or_else(system_roots));
+            .with_root_certificates(roots);
         let config = match &self.identity {
             Some((chain, key)) => builder
                 .with_client_auth_cert(chain.clone(), key.clone_key())
@@ -55,10 +56,13 @@ impl Tls {
     }
 }
 
-fn system_roots() -> RootCertStore {
+fn system_roots() -> Result<RootCertStore, Failure> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    roots
+    if roots.is_empty() {
+        return Err(Failure::NoSystemRoots);
+    }
+    Ok(roots)
 }
 
 /// An open connection that has logged in and selected its database.

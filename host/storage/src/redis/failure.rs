@@ -18,6 +18,7 @@ pub(super) enum Failure {
     Select,
     /// The client's certificate and key cannot be used.
     Identity(rustls::Error),
+    NoSystemRoots,
     ResponseTooLong,
     EndlessListing,
     Redis(RedisError),
@@ -47,7 +48,12 @@ impl Failure {
                 unavailable(message!("client_key does not belong to client_certificate"))
             }
             Self::Identity(error) => unavailable(message!(
-                "cannot use client_certificate and client_key: {error}"
+                "cannot use client_certificate and client_key: {error}",
+                help = "use an X.509 version 3 certificate with an RSA, ECDSA or Ed25519 key"
+            )),
+            Self::NoSystemRoots => unavailable(message!(
+                "no CA certificates found",
+                help = "install ca-certificates, correct SSL_CERT_FILE, or set ca_certificate"
             )),
             Self::ResponseTooLong => failed(message!(
                 "the server's response exceeds the limit of {} MiB",
