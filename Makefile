@@ -187,7 +187,7 @@ test-programs: setup
 	$(CARGO) test --locked --workspace --no-run
 
 setup:
-	@command -v $(CARGO) >/dev/null || { echo "error: no cargo: install Rust 1.95 or newer, https://rustup.rs" >&2; exit 1; }
+	@command -v $(CARGO) >/dev/null || { echo "error: no cargo: install Rust 1.100 or newer, https://rustup.rs" >&2; exit 1; }
 	@command -v cc >/dev/null || { echo "error: no C compiler: install gcc or clang (Debian: apt-get install gcc libc6-dev)" >&2; exit 1; }
 
 basic-tools: setup

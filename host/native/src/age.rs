@@ -159,5 +159,5 @@ pub fn parse_key_file(bytes: &[u8]) {
         return;
     };
     identities::KeyFile::parse(&text, "input", &default_prompter());
-    drop(Recipients::new(&[text.to_string()], None));
+    drop(Recipients::new(std::slice::from_ref(&*text), None));
 }

@@ -9,13 +9,13 @@ mod transport;
 
 use std::future::ready;
 use std::pin::Pin;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Once, OnceLock};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONTENT_LENGTH};
 use http::uri::Scheme;
-use http::{HeaderMap, HeaderName, Request, Response, StatusCode};
+use http::{HeaderMap, Request, Response, StatusCode};
 use http_body_util::{BodyExt, Full};
 use keyhost_policy::log::{Level, LogSink};
 use keyhost_secrets::message::Explain;
@@ -23,8 +23,8 @@ use keyhost_secrets::secret::Secret;
 use keyhost_secrets::{authorization, shown_text};
 use wasmtime::component::ResourceTable;
 use wasmtime_wasi_http::{
-    DEFAULT_FORBIDDEN_HEADERS, Error, RequestOptions, WasiBody, WasiHttpCtx, WasiHttpCtxView,
-    WasiHttpHooks,
+    DEFAULT_FORBIDDEN_HEADERS, Error, ForbiddenHeaderFilter, RequestOptions, WasiBody, WasiHttpCtx,
+    WasiHttpCtxView, WasiHttpHooks,
 };
 
 use crate::observer::Instrument;
@@ -59,7 +59,7 @@ struct Hooks {
     is_isolated: bool,
     sent: u32,
     /// No limit counts the host's warnings, so a call gets only one about its headers.
-    has_refused_header: bool,
+    header_warning: Arc<Once>,
     credentials: Vec<Secret>,
     requests: Vec<LoggedRequest>,
     /// The time until the call's deadline.
@@ -81,7 +81,7 @@ impl Network {
             client: Arc::new(client),
             is_isolated: sandbox.connectivity == Connectivity::Isolated,
             sent: 0,
-            has_refused_header: false,
+            header_warning: Arc::new(Once::new()),
             credentials: Vec::new(),
             requests: Vec::new(),
             remaining_time: Duration::ZERO,
@@ -122,14 +122,16 @@ type Delivered = (
 
 impl WasiHttpHooks for Hooks {
     /// Names a refused header, such as `Host`, because the component's own error rarely does.
-    fn is_forbidden_header(&mut self, name: &HeaderName) -> bool {
-        let is_forbidden = DEFAULT_FORBIDDEN_HEADERS.contains(name);
-        if is_forbidden && !self.has_refused_header {
-            self.has_refused_header = true;
-            self.client
-                .warn(&RequestError::ForbiddenHeader(name.clone()));
-        }
-        is_forbidden
+    fn forbidden_header_filter(&mut self) -> ForbiddenHeaderFilter {
+        let client = Arc::clone(&self.client);
+        let warning = Arc::clone(&self.header_warning);
+        Arc::new(move |name| {
+            let is_forbidden = DEFAULT_FORBIDDEN_HEADERS.contains(name);
+            if is_forbidden {
+                warning.call_once(|| client.warn(&RequestError::ForbiddenHeader(name.clone())));
+            }
+            is_forbidden
+        })
     }
 
     /// Wasmtime calls this or [`Self::default_scheme`] before it starts the task of a request.
@@ -229,7 +231,7 @@ impl Hooks {
 }
 
 fn deliver(mut response: Response<Vec<u8>>) -> Delivered {
-    // Wasmtime would remove these too, but by asking `is_forbidden_header`, which would blame the
+    // Wasmtime would remove these too, but by asking the header filter, which would blame the
     // component for a server's `Connection` header.
     for name in DEFAULT_FORBIDDEN_HEADERS {
         response.headers_mut().remove(name);
@@ -356,7 +358,7 @@ mod tests {
             client: Arc::new(client),
             is_isolated: false,
             sent: 0,
-            has_refused_header: false,
+            header_warning: Arc::new(std::sync::Once::new()),
             credentials: Vec::new(),
             requests: Vec::new(),
             remaining_time: Duration::from_secs(600),

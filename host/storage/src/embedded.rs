@@ -117,7 +117,7 @@ impl EmbeddedStorage {
 
     fn open_to_read(&self) -> Result<Option<ReadOnlyDatabase>, StorageError> {
         self.open(Access::Read, |file| {
-            builder().open_read_only_with_backend(FileBackend::new(file)?)
+            builder().open_read_only_with_backend(FileBackend::new(file))
         })
     }
 
@@ -127,7 +127,7 @@ impl EmbeddedStorage {
             // file.
             let mut builder = builder();
             builder.set_check_integrity_on_open(true);
-            builder.create_with_backend(FileBackend::new(file)?)
+            builder.create_with_backend(FileBackend::new(file))
         })
     }
 
@@ -166,7 +166,7 @@ impl EmbeddedStorage {
     fn create(&self) -> Result<Database, StorageError> {
         file::create_atomically(&self.path, |file| {
             let initialise = || {
-                let database = builder().create_with_backend(FileBackend::new(file)?)?;
+                let database = builder().create_with_backend(FileBackend::new(file))?;
                 let transaction = database.begin_write()?;
                 transaction.open_table(TABLE)?;
                 transaction.commit()?;

@@ -9,12 +9,12 @@ mod interface;
 mod module;
 
 use keyhost_secrets::message::message;
-use wasmparser::types::TypesRef;
-use wasmparser::{
+use wasmtime::{bail, format_err};
+use wasmtime_environ::wasmparser::types::TypesRef;
+use wasmtime_environ::wasmparser::{
     BinaryReaderError, Encoding, FuncValidatorAllocations, Parser, Payload, ValidPayload,
     Validator, WasmFeatures,
 };
-use wasmtime::{bail, format_err};
 
 use super::imports::damage;
 use crate::engine::FEATURES;
@@ -69,7 +69,8 @@ pub(crate) fn check(wasm: &[u8]) -> wasmtime::Result<usize> {
 fn invalid(error: &BinaryReaderError) -> wasmtime::Error {
     let missing = error.missing_wasm_feature();
     let Some((name, feature)) = missing.and_then(|features| features.iter_names().next()) else {
-        return format_err!("the file is damaged: {}", damage(error));
+        let damage = damage(error.message(), error.offset());
+        return format_err!("the file is damaged: {damage}");
     };
 
     // wasmparser splits the garbage collection proposal in two.
@@ -165,7 +166,7 @@ impl Estimator {
     }
 
     /// Adds the body of a function.
-    fn add_function(&mut self, function: &FunctionCost, offset: usize) -> wasmtime::Result<()> {
+    fn add_function(&mut self, function: &FunctionCost, offset: u64) -> wasmtime::Result<()> {
         self.work += function.work;
         self.functions.push(function.memory);
         self.check(function.memory, offset)
@@ -194,7 +195,7 @@ impl Estimator {
         self.retained.saturating_add(instance)
     }
 
-    fn check(&self, function: u64, offset: usize) -> wasmtime::Result<()> {
+    fn check(&self, function: u64, offset: u64) -> wasmtime::Result<()> {
         let resource = if self.memory().saturating_add(function) > MEMORY.for_size(self.length) {
             "memory"
         } else if self.work > WORK.for_size(self.length) {

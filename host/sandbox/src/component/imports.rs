@@ -5,7 +5,9 @@ use keyhost_policy::kind::{CONTRACT, PluginKind};
 use keyhost_policy::kms;
 use keyhost_secrets::message::{Explain, Message, message};
 use serde::{Deserialize, Serialize};
-use wasmparser::{BinaryReaderError, ComponentExternName, Encoding, Parser, Payload};
+use wasmtime_environ::wasmparser::{
+    BinaryReaderError, ComponentExternName, Encoding, Parser, Payload,
+};
 
 use crate::wasi;
 
@@ -423,13 +425,13 @@ impl Explain for InterfaceError {
 
 impl From<BinaryReaderError> for InterfaceError {
     fn from(error: BinaryReaderError) -> Self {
-        Self::Malformed(damage(&error))
+        Self::Malformed(damage(error.message(), error.offset()))
     }
 }
 
 /// Describes a parse error and its offset on one line.
-pub fn damage(error: &BinaryReaderError) -> String {
+pub fn damage(message: &str, offset: u64) -> String {
     // Keep only the first line. The others hold the parser's internal details.
-    let reason = error.message().lines().next().unwrap_or_default();
-    format!("{reason} at byte {}", error.offset())
+    let reason = message.lines().next().unwrap_or_default();
+    format!("{reason} at byte {offset}")
 }

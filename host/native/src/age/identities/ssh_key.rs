@@ -143,7 +143,7 @@ fn read_pkcs8(bytes: &[u8]) -> der::Result<(ObjectIdentifier, &[u8])> {
     AnyRef::from_der(bytes)?.sequence(|fields| {
         Version::decode(fields)?;
         let algorithm = AlgorithmIdentifierRef::decode(fields)?;
-        let key = OctetStringRef::decode(fields)?;
+        let key = <&OctetStringRef>::decode(fields)?;
         fields.read_slice(fields.remaining_len())?;
         Ok((algorithm.oid, key.as_bytes()))
     })
@@ -152,7 +152,7 @@ fn read_pkcs8(bytes: &[u8]) -> der::Result<(ObjectIdentifier, &[u8])> {
 /// Converts a `CurvePrivateKey` to the format of OpenSSH's `PROTOCOL.key`, the only one in which
 /// the `age` crate accepts an Ed25519 key.
 fn ed25519_as_openssh(key: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
-    let seed = OctetStringRef::from_der(key).ok()?.as_bytes();
+    let seed = <&OctetStringRef>::from_der(key).ok()?.as_bytes();
     let pair = Ed25519KeyPair::from_seed_unchecked(seed).ok()?;
     let point = pair.public_key().as_ref();
 

@@ -13,9 +13,9 @@
 
 use std::mem;
 
-use wasmparser::{
-    CompositeInnerType, FuncToValidate, FuncValidator, FuncValidatorAllocations, FunctionBody,
-    Operator, OperatorsReader, ValidatorResources, WasmModuleResources,
+use wasmtime_environ::wasmparser::{
+    self, CompositeInnerType, FuncToValidate, FuncValidator, FuncValidatorAllocations,
+    FunctionBody, Operator, OperatorsReader, ValidatorResources, WasmModuleResources,
 };
 
 use super::module::WIDTH;
@@ -37,7 +37,7 @@ const HEAVY: u64 = 7 << 10;
 const LARGE_OFFSET: u64 = 1 << 10;
 
 /// The length of a load or store with a small offset: an opcode, an alignment and one offset byte.
-const SHORT_OPERATOR_LENGTH: usize = 3;
+const SHORT_OPERATOR_LENGTH: u64 = 3;
 
 /// The cost of an operator that ends a basic block, or of a direct call.
 const BRANCH: u64 = 4 << 10;
@@ -128,7 +128,7 @@ pub(super) fn estimate(
 /// case here, because the validator refuses it next. Enabling a proposal means adding its costs.
 fn estimate_operator(
     operator: &Operator<'_>,
-    length: usize,
+    length: u64,
     validator: &FuncValidator<ValidatorResources>,
     locals: &mut LiveLocals,
     live_values: &mut u64,
@@ -196,7 +196,7 @@ fn estimate_operator(
         }
         _ => {
             *live_values += height;
-            PLAIN + LARGE_OFFSET * length.saturating_sub(SHORT_OPERATOR_LENGTH) as u64
+            PLAIN + LARGE_OFFSET * length.saturating_sub(SHORT_OPERATOR_LENGTH)
         }
     })
 }

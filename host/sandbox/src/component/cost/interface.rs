@@ -16,17 +16,17 @@
 
 use std::collections::HashMap;
 
-use wasmparser::component_types::{
+use wasmtime::{ensure, format_err};
+use wasmtime_environ::wasmparser::component_types::{
     ComponentAnyTypeId, ComponentCoreModuleTypeId, ComponentDefinedType, ComponentEntityType,
     ComponentTypeId, ComponentValType,
 };
-use wasmparser::types::TypesRef;
-use wasmparser::{
+use wasmtime_environ::wasmparser::types::TypesRef;
+use wasmtime_environ::wasmparser::{
     CanonicalFunction, ComponentAlias, ComponentExternalKind as Kind, ComponentInstance,
     ComponentType, ComponentTypeRef, Encoding, Instance, InstanceTypeDeclaration, Payload,
     TypeBounds,
 };
-use wasmtime::{ensure, format_err};
 
 /// The cost in bytes of each part of a type, wherever an item of that type is passed.
 const PART: u64 = 1 << 10;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use wasmparser::types::{EntityType, TypesRef};
-use wasmparser::{
-    CompositeInnerType, ConstExpr, DataKind, DataSectionReader, ElementItems, ExternalKind,
+use wasmtime_environ::wasmparser::types::{EntityType, TypesRef};
+use wasmtime_environ::wasmparser::{
+    self, CompositeInnerType, ConstExpr, DataKind, DataSectionReader, ElementItems, ExternalKind,
     Operator, Payload,
 };
 
@@ -103,7 +103,7 @@ pub(super) fn estimate(
         }
         Payload::GlobalSection(section) => {
             add(section.count().into(), GLOBAL, FIELD);
-            add(section.range().len() as u64, EXPRESSION, 0);
+            add(section.range().end - section.range().start, EXPRESSION, 0);
         }
         Payload::ExportSection(section) => {
             for export in section.clone() {
@@ -118,7 +118,7 @@ pub(super) fn estimate(
             add(section.count().into(), 0, FIELD);
         }
         Payload::ElementSection(section) => {
-            add(section.range().len() as u64, EXPRESSION, 0);
+            add(section.range().end - section.range().start, EXPRESSION, 0);
             for segment in section.clone() {
                 add(1, ELEMENT_SEGMENT, INSTANCE_TABLE);
                 let elements = match segment?.items {

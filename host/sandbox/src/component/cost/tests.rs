@@ -1,4 +1,4 @@
-use wasmparser::WasmFeatures;
+use wasmtime_environ::wasmparser::{self, WasmFeatures};
 
 use super::{FEATURES, MEMORY, check};
 
