@@ -19,7 +19,8 @@ guest-providers/pbkdf2-python/.venv/bin/componentize-py --wit-path $MYPYPATH/wit
 cp guest-providers/templates/python/{kms-v2,network}/keyhost-sdk/*.py $MYPYPATH
 
 status=0
-files '*.py' | xargs -r ruff check --no-cache || status=1
+# The guests run on the Python that componentize-py embeds, which is older than that of the scripts.
+files '*.py' | xargs -r ruff check --no-cache --target-version py314 || status=1
 # One file at a time, because separate projects use the same module names.
 files '*.py' ':!*/tests/*' ':!host/test-support' | xargs -r -n 1 mypy --strict --follow-imports=silent --cache-dir target/mypy || status=1
 # That fixture is a copy of a released manual's script.

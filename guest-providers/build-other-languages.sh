@@ -11,9 +11,9 @@ mkdir -p "$output"
 
 for language in c python javascript go; do
     case $language in
-        go) help="install Go 1.26, or run 'make tools'" ;;
-        javascript) help="install Node.js 18 or newer with npm, and let npm reach its registry" ;;
-        *) help="install Python 3.9 or newer with venv, and let pip reach its index" ;;
+        go) help="install Go 1.27, or run 'make tools'" ;;
+        javascript) help="install Node.js 26 or newer with npm, and let npm reach its registry" ;;
+        *) help="install Python 3.15 or newer with venv, and let pip reach its index" ;;
     esac
     # A separate step, so that a compile error is not reported as a missing tool.
     if ! make --silent -C "pbkdf2-$language" toolchain; then

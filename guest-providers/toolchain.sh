@@ -41,7 +41,7 @@ use_debian() {
     build_std="-Z build-std=std,panic_abort -Z build-std-features="
 }
 
-# conda-forge has no WebAssembly standard library for 1.95.
+# The newest release for which conda-forge has a WebAssembly standard library.
 use_conda() {
     rust=${TOOLS:?}/guest-rust
     version=1.96.0

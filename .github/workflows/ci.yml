@@ -19,7 +19,7 @@ jobs:
         part: [checks, test, integration, variations, release]
     runs-on: ubuntu-24.04
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # Two tests create a PID namespace, and a skipped test is a failure.
       options: --init --cap-add SYS_ADMIN --security-opt apparmor=unconfined
     timeout-minutes: 90
@@ -34,6 +34,12 @@ jobs:
           restore-keys: |
             compiled.${{ matrix.part }}.
             compiled.test.
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
       - run: git config --global --add safe.directory "$PWD"
       # The image has rustup's minimal profile.
       - run: rustup component add rustfmt clippy
@@ -46,7 +52,7 @@ jobs:
 
   advisories:
     runs-on: ubuntu-24.04
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     permissions:
       contents: read
     steps:
@@ -63,7 +69,7 @@ jobs:
         tier: [test, test-all]
     runs-on: ubuntu-24.04
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init --cap-add SYS_ADMIN --security-opt apparmor=unconfined
     timeout-minutes: 90
     steps:
@@ -79,6 +85,12 @@ jobs:
           curl --fail --silent --show-error --location --remote-name "$releases/download/v$version/tofu_${version}_{linux_amd64.zip,SHA256SUMS}"
           sha256sum --check --ignore-missing "tofu_${version}_SHA256SUMS"
           unzip "tofu_${version}_linux_amd64.zip" tofu
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
       - run: git config --global --add safe.directory "$PWD"
       - run: rustup component add rustfmt clippy
       - run: make test-tofu TOFU=/tmp/tofu TIERS="$TIER" SKIPS=deny
@@ -96,9 +108,11 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
       - run: git config --global --add safe.directory "$PWD"
       - run: rustup component add rustfmt clippy
-      - run: apt-get update && apt-get install --yes python3-venv
       - run: make test SKIPS=deny
 
   platforms:
@@ -114,7 +128,10 @@ jobs:
           persist-credentials: false
           # `cargo install --git` cannot fetch from a shallow clone.
           fetch-depth: 0
-      - run: rustup default 1.95
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
+      - run: rustup default 1.100
       - if: runner.os == 'macOS'
         run: brew install redis
       - if: runner.os == 'Linux'

@@ -25,7 +25,7 @@ jobs:
 
   advisories:
     runs-on: ubuntu-24.04
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     permissions:
       contents: read
     steps:
@@ -49,7 +49,10 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - run: rustup default 1.95
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
+      - run: rustup default 1.100
       - if: matrix.runner == 'ubuntu-24.04'
         run: make sbom
       - run: make dist

@@ -16,7 +16,7 @@ YYJSON = build/yyjson-4.0.6/yyjson
 SOURCES = $(wildcard src/*.c) $(BINDINGS)/plugin.c $(YYJSON)/yyjson.c
 
 # A small stack keeps the least memory small.
-CFLAGS = --target=wasm32-wasi -mexec-model=reactor -std=gnu11 -Os -g0 -Wall -Wextra -Werror \
+CFLAGS = --target=wasm32-wasi -mexec-model=reactor -std=gnu23 -Os -g0 -Wall -Wextra -Werror \
 	-Wl,-z,stack-size=65536 \
 	-DYYJSON_DISABLE_NON_STANDARD=1 -DYYJSON_DISABLE_UTILS=1 -DYYJSON_DISABLE_WRITER=1 \
 	-I$(BINDINGS) -I$(YYJSON)

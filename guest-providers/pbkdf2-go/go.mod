@@ -1,6 +1,6 @@
 module pbkdf2-go
 
-go 1.26
+go 1.27
 
 require keyhost v0.0.0
 

@@ -17,7 +17,7 @@ $(OUTPUT): $(wildcard src/*.js) $(wildcard $(WIT)/*.wit) node_modules/.installed
 		--js src/app.js --module-root src --sync --opt-size --stub-wasi --output $@
 
 node_modules/.installed: package-lock.json
-	@command -v npm >/dev/null || { echo "error: npm is missing: install Node.js 18 or newer" >&2; exit 1; }
+	@command -v npm >/dev/null || { echo "error: npm is missing: install Node.js 26 or newer" >&2; exit 1; }
 	npm ci --silent --ignore-scripts
 	touch $@
 

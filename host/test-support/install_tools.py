@@ -53,7 +53,7 @@ TOOLS = {
         "cosign_checksums.txt",
     ),
     "go": Tool(
-        "1.26.3",
+        "1.27.5",
         "go-nocgo",
         "dl.google.com/go",
         "go{version}.{os}-{arch}.tar.gz",

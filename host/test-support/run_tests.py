@@ -7,8 +7,6 @@ that its reason names, as in #[ignore = "needs Redis: `make test-all`"].
 The slowest jobs in `durations.json` start first, so that no core is idle at the end.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -9,25 +9,38 @@ set -eu
 tools=$1
 here=$(dirname "$0")
 
-has_python() { python3 -c 'import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 9))' 2>/dev/null; }
+is_current() { "$1" -c 'import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 15))' 2>/dev/null; }
+
+create_environment() {
+    if [ -e "$tools/bin/pip" ]; then
+        is_current "$tools/bin/python3" && return
+        echo "error: the tools were installed with another Python; delete $tools" >&2
+        exit 1
+    fi
+    if ! is_current python3; then
+        echo "error: the tests need Python 3.15 or later with venv; put it on PATH as python3" >&2
+        exit 1
+    fi
+    python3 -m venv "$tools"
+}
 
 # install_requirements FILE
 install_requirements() {
     cmp -s "$here/$1" "$tools/$1" && return
-    [ -x "$tools/bin/pip" ] || python3 -m venv "$tools"
     "$tools/bin/pip" install --quiet --disable-pip-version-check --requirement "$here/$1"
     cp "$here/$1" "$tools"
 }
 
 install_basic() {
-    if ! has_python || ! command -v git >/dev/null; then
-        echo "error: the tests need Git, and Python 3.9 or later with venv; on Debian: sudo apt-get install git python3-venv" >&2
+    if ! command -v git >/dev/null; then
+        echo "error: the tests need Git; on Debian: sudo apt-get install git" >&2
         exit 1
     fi
     if [ "$(uname)" = Linux ] && ! { command -v script && command -v setsid; } >/dev/null; then
         echo "error: the tests need the programs script and setsid; on Debian: sudo apt-get install bsdutils util-linux" >&2
         exit 1
     fi
+    create_environment
     install_requirements requirements-basic.txt
     python3 "$here/install_tools.py" "$tools" tofu
 }
@@ -59,9 +72,8 @@ install_packages() {
 
 if [ "${2:-}" = --linters ]; then
     need shellcheck shellcheck
-    has_python || packages="$packages python3-venv"
     install_packages
-    [ -x "$tools/bin/pip" ] || python3 -m venv "$tools"
+    create_environment
     python3 "$here/install_tools.py" "$tools" go
     exec "$tools/bin/pip" install --quiet --disable-pip-version-check \
         --requirement "$here/../../.ci/requirements.txt" --constraint "$here/requirements.txt"
@@ -75,7 +87,6 @@ need curl curl
 need fish fish
 need gpg gnupg
 need jq jq
-need npm "nodejs npm"
 need openssl openssl
 need pass pass
 need redis-server redis-server
@@ -94,12 +105,11 @@ if [ "$(uname)" = Linux ]; then
 elif ! has_postgres; then
     echo "warning: the transcripts that use PostgreSQL will fail until initdb is on PATH" >&2
 fi
-has_python || packages="$packages python3-venv"
 install_packages
 [ "$tools" != --system-packages ] || exit 0
 install_basic
-if ! "$tools/bin/python3" -c 'import sys; sys.exit(sys.version_info < (3, 11))'; then
-    echo "error: these tests need Python 3.11 or later; put it on PATH as python3, and delete $tools" >&2
+if ! command -v npm >/dev/null || ! node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)'; then
+    echo "error: these tests need Node.js 26 or later with npm" >&2
     exit 1
 fi
 install_requirements requirements.txt

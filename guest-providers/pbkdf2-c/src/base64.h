@@ -1,5 +1,4 @@
 /* Standard base64 with padding (RFC 4648, section 4). */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

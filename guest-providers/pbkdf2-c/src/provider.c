@@ -58,7 +58,7 @@ static uint32_t whole(yyjson_val *object, const char *name) {
 
 #define NOT_WHOLE " is not a whole number from 1 to 4294967295"
 
-/* Returns what is wrong, or NULL. So do the functions below. */
+/* Returns what is wrong, or nullptr. So do the functions below. */
 static const char *read_parameters(yyjson_val *object, parameters *read) {
     read->iterations = whole(object, "iterations");
     read->key_length = whole(object, "key_length");
@@ -67,7 +67,7 @@ static const char *read_parameters(yyjson_val *object, parameters *read) {
     yyjson_val *hash = yyjson_obj_get(object, "hash_function");
     bool sha256 = yyjson_equals_str(hash, "sha256");
     read->hash = sha256 ? HANDLES_HASH_FUNCTION_SHA256 : HANDLES_HASH_FUNCTION_SHA512;
-    if (sha256 || yyjson_equals_str(hash, "sha512")) return NULL;
+    if (sha256 || yyjson_equals_str(hash, "sha512")) return nullptr;
     return "hash_function is neither sha256 nor sha512";
 }
 
@@ -90,7 +90,7 @@ static const char *check(yyjson_val *given) {
     const char *problem = read_parameters(given, &fresh);
     if (problem) return problem;
     bool enough = fresh.iterations >= MINIMUM_ITERATIONS;
-    return enough ? NULL : "iterations is dangerously low: at least 200000 are needed";
+    return enough ? nullptr : "iterations is dangerously low: at least 200000 are needed";
 }
 
 bool exports_configuration_check(plugin_string_t *attributes, plugin_string_t *error) {

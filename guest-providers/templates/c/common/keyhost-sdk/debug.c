@@ -2,5 +2,5 @@
 #include <stdio.h>
 
 #ifdef KEYHOST_DEBUG
-__attribute__((constructor)) static void unbuffer(void) { setvbuf(stdout, NULL, _IONBF, 0); }
+[[gnu::constructor]] static void unbuffer(void) { setvbuf(stdout, nullptr, _IONBF, 0); }
 #endif

@@ -11,7 +11,7 @@ SOURCES = $(wildcard src/*.c keyhost-sdk/*.c) $(BINDINGS)/plugin.c $(YYJSON)/yyj
 # A small stack reduces the initial memory.
 STACK_SIZE ?= 65536
 # yyjson forces inlining, which doubles its size and takes four times as long to compile.
-CFLAGS = --target=wasm32-wasi -mexec-model=reactor -std=gnu11 -Os -UNDEBUG -Wall -Wextra -Werror \
+CFLAGS = --target=wasm32-wasi -mexec-model=reactor -std=gnu23 -Os -UNDEBUG -Wall -Wextra -Werror \
 	-Wl,-z,stack-size=$(STACK_SIZE) \
 	-DYYJSON_DISABLE_NON_STANDARD=1 -DYYJSON_DISABLE_UTILS=1 -Dyyjson_inline=inline \
 	-Ikeyhost-sdk -I$(BINDINGS) -I$(YYJSON)

@@ -59,14 +59,14 @@ static const char *field(yyjson_val *object, const char *name) {
 }
 
 static yyjson_mut_doc *new_object(void) {
-    yyjson_mut_doc *json = yyjson_mut_doc_new(NULL);
+    yyjson_mut_doc *json = yyjson_mut_doc_new(nullptr);
     if (!json) abort();
     yyjson_mut_doc_set_root(json, yyjson_mut_obj(json));
     return json;
 }
 
 static char *encode(yyjson_mut_doc *json) {
-    char *text = yyjson_mut_write(json, 0, NULL);
+    char *text = yyjson_mut_write(json, 0, nullptr);
     if (!text) abort();
     return text;
 }
@@ -167,7 +167,7 @@ static bool unwrap(const block_t *block, const plugin_list_u8_t *token,
 
     for (size_t i = 0; i < KEY_LENGTH; i++) {
         char pair[] = {plaintext[2 * i], plaintext[2 * i + 1], 0};
-        key[i] = (uint8_t)strtoul(pair, NULL, 16);
+        key[i] = (uint8_t)strtoul(pair, nullptr, 16);
     }
     return true;
 }

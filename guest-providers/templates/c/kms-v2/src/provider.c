@@ -29,7 +29,7 @@ static plugin_string_t field(yyjson_val *object, const char *name) {
 }
 
 static yyjson_mut_doc *new_object(void) {
-    yyjson_mut_doc *json = yyjson_mut_doc_new(NULL);
+    yyjson_mut_doc *json = yyjson_mut_doc_new(nullptr);
     if (!json) abort();
     yyjson_mut_doc_set_root(json, yyjson_mut_obj(json));
     return json;

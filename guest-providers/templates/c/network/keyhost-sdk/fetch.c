@@ -31,7 +31,7 @@ static bool split_url(const char *text, url_t *url) {
     url->scheme.tag = secure ? WASI_HTTP_TYPES_SCHEME_HTTPS : WASI_HTTP_TYPES_SCHEME_HTTP;
     url->authority = (plugin_string_t){(uint8_t *)text, length};
     const char *rest = text + length + (text[length] == '/');
-    char *path = strcpy(allocate(NULL, strlen(rest) + 2), "/");
+    char *path = strcpy(allocate(nullptr, strlen(rest) + 2), "/");
     plugin_string_set(&url->path, strcat(path, rest));
     return true;
 }
@@ -55,7 +55,7 @@ static bool write_body(wasi_http_types_borrow_outgoing_request_t request, const 
     }
     wasi_io_streams_output_stream_drop_own(stream);
     wasi_http_types_error_code_t code;
-    return wasi_http_types_static_outgoing_body_finish(body, NULL, &code);
+    return wasi_http_types_static_outgoing_body_finish(body, nullptr, &code);
 }
 
 static bool build(const fetch_request_t *request, url_t *url,
@@ -91,7 +91,7 @@ static bool read_body(wasi_http_types_borrow_incoming_response_t response,
         !wasi_http_types_method_incoming_body_stream(wasi_http_types_borrow_incoming_body(body),
                                                      &stream))
         return false;
-    *bytes = (plugin_list_u8_t){allocate(NULL, 0), 0};
+    *bytes = (plugin_list_u8_t){allocate(nullptr, 0), 0};
     plugin_list_u8_t chunk;
     wasi_io_streams_stream_error_t error;
     while (wasi_io_streams_method_input_stream_blocking_read(
@@ -119,14 +119,14 @@ static const char *describe(const wasi_http_types_error_code_t *code) {
     }
 }
 
-/* Returns the cause of a failure, or NULL. */
+/* Returns the cause of a failure, or nullptr. */
 static const char *exchange(const fetch_request_t *request, url_t *url,
                             fetch_response_t *response) {
     wasi_http_types_own_outgoing_request_t outgoing;
     if (!build(request, url, &outgoing)) return "invalid method, URL, header or body";
     wasi_http_types_own_future_incoming_response_t owned;
     wasi_http_types_error_code_t code;
-    if (!wasi_http_outgoing_handler_handle(outgoing, NULL, &owned, &code)) return describe(&code);
+    if (!wasi_http_outgoing_handler_handle(outgoing, nullptr, &owned, &code)) return describe(&code);
     wasi_http_types_borrow_future_incoming_response_t pending =
         wasi_http_types_borrow_future_incoming_response(owned);
     wasi_io_poll_method_pollable_block(wasi_io_poll_borrow_pollable(
@@ -141,7 +141,7 @@ static const char *exchange(const fetch_request_t *request, url_t *url,
     wasi_http_types_method_fields_entries(
         wasi_http_types_borrow_fields(wasi_http_types_method_incoming_response_headers(incoming)),
         &response->headers);
-    return read_body(incoming, &response->body) ? NULL : NO_RESPONSE;
+    return read_body(incoming, &response->body) ? nullptr : NO_RESPONSE;
 }
 
 bool fetch(const fetch_request_t *request, fetch_response_t *response, plugin_string_t *error) {
@@ -154,7 +154,7 @@ bool fetch(const fetch_request_t *request, fetch_response_t *response, plugin_st
     if (!cause) return true;
     /* Not sprintf, which imports WASI. */
     char *message =
-        allocate(NULL, sizeof "the request to  failed: " + url.authority.len + strlen(cause));
+        allocate(nullptr, sizeof "the request to  failed: " + url.authority.len + strlen(cause));
     strncat(strcpy(message, "the request to "), (const char *)url.authority.ptr, url.authority.len);
     plugin_string_set(error, strcat(strcat(message, " failed: "), cause));
     return false;

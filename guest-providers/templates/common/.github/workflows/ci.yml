@@ -42,6 +42,13 @@ jobs:
         uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
+      - if: hashFiles('keyhost-sdk/package.json') != ''
+        uses: actions/setup-node@v7
+        with:
+          node-version: 26
+      - uses: actions/setup-python@v7
+        with:
+          python-version: "3.15"
       - run: make
       - run: make test REPORT="--format junit --output compliance.junit.xml"
       - uses: actions/upload-artifact@v7

@@ -5,8 +5,6 @@ Usage: previous_agent.py SOCKET COMMAND...
 It refuses what that agent refuses: a newer version, or a request without a field that it requires.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import socket
