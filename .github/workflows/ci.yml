@@ -34,9 +34,17 @@ jobs:
           restore-keys: |
             compiled.${{ matrix.part }}.
             compiled.test.
-      - uses: actions/setup-python@v7
-        with:
-          python-version-file: .python-version
+      # The builds of actions/setup-python need a newer C library than this image has.
+      - &install-python
+        name: Install the Python of .python-version
+        env:
+          UV_PYTHON_INSTALL_DIR: /opt/python
+        run: |
+          apt-get update && apt-get install --yes python3-venv
+          python3 -m venv /tmp/uv
+          /tmp/uv/bin/pip install --constraint host/packaging/tests/requirements.txt uv
+          /tmp/uv/bin/uv python install
+          dirname "$(/tmp/uv/bin/uv python find --managed-python)" >> "$GITHUB_PATH"
       - uses: actions/setup-node@v7
         with:
           node-version: 26
@@ -85,9 +93,7 @@ jobs:
           curl --fail --silent --show-error --location --remote-name "$releases/download/v$version/tofu_${version}_{linux_amd64.zip,SHA256SUMS}"
           sha256sum --check --ignore-missing "tofu_${version}_SHA256SUMS"
           unzip "tofu_${version}_linux_amd64.zip" tofu
-      - uses: actions/setup-python@v7
-        with:
-          python-version-file: .python-version
+      - *install-python
       - uses: actions/setup-node@v7
         with:
           node-version: 26
@@ -108,9 +114,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-python@v7
-        with:
-          python-version-file: .python-version
+      - *install-python
       - run: git config --global --add safe.directory "$PWD"
       - run: rustup component add rustfmt clippy
       - run: make test SKIPS=deny

@@ -61,7 +61,7 @@ uninstall:
 	cd "$(DESTDIR)$(PREFIX)" && rm -f $(KEYHOST_FILES) $(PLUGIN_FILES) && rm -rf $(MANUAL_FILES)
 
 packaging-tools:
-	@cmp -s host/packaging/requirements.txt "$(PACKAGING)/requirements.txt" || { python3 -m venv "$(PACKAGING)" && \
+	@cmp -s host/packaging/requirements.txt "$(PACKAGING)/requirements.txt" || { python3 -m venv --clear "$(PACKAGING)" && \
 		"$(PACKAGING)/bin/pip" install --quiet --disable-pip-version-check --no-compile --requirement host/packaging/requirements.txt && \
 		cp host/packaging/requirements.txt "$(PACKAGING)"; }
 

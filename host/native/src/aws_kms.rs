@@ -2,6 +2,7 @@
 
 mod account;
 mod attributes;
+mod cache;
 mod login;
 mod role;
 mod service;

@@ -219,8 +219,9 @@ const POOLED_TABLE_ELEMENTS: usize = 1 << 17;
 /// returned to the system.
 const KEEP_RESIDENT: usize = 256 << 10;
 
-/// How many memories, and how many tables, a valid module can have.
-const MAXIMUM_PER_MODULE: u32 = 100;
+/// How many memories, and how many tables, a module may have. The validator enforces this for
+/// memories, and the estimate of the compile cost for tables.
+pub(crate) const MAXIMUM_PER_MODULE: u32 = 100;
 
 fn pool() -> PoolingAllocationConfig {
     let mut pool = PoolingAllocationConfig::new();

@@ -94,10 +94,10 @@ impl Fault {
             (Some(Trap::Interrupt), _) => {
                 return Self::limit(meter.exceeded_without_value(Limit::Deadline), error, store);
             }
+            (Some(Trap::HostcallFuelExhausted), _) => transfer::reason(&store.data().sandbox),
             (Some(trap), _) => describe(*trap),
             (None, Some(I32Exit(status))) => format!("exit was called with status {status}"),
             (None, None) if error.root_cause().is::<io::Error>() => return Self::internal(error),
-            (None, None) if transfer::is_exceeded(error) => transfer::reason(&store.data().sandbox),
             (None, None) => store.data().sanitize(&error.root_cause().to_string()),
         };
 

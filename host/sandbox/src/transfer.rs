@@ -6,9 +6,6 @@ use keyhost_policy::limits::{Limit, with_commas};
 use crate::network::MAXIMUM_BODY;
 use crate::sandbox::Sandbox;
 
-/// The start of Wasmtime's message for this limit. Its error type is private.
-const WASMTIME_MESSAGE: &str = "too much data is being copied";
-
 /// The limit in bytes. It admits every value that is within a limit of its own.
 pub(crate) fn maximum(sandbox: &Sandbox) -> u64 {
     let limits = &sandbox.limits;
@@ -27,12 +24,7 @@ pub(crate) fn maximum(sandbox: &Sandbox) -> u64 {
         .max(storage)
 }
 
-/// Whether this limit ended a call.
-pub(crate) fn is_exceeded(error: &wasmtime::Error) -> bool {
-    error.root_cause().to_string().starts_with(WASMTIME_MESSAGE)
-}
-
-/// Why such a call ended. Wasmtime does not say which value was too large.
+/// Why this limit ended a call. Wasmtime does not say which value was too large.
 pub(crate) fn reason(sandbox: &Sandbox) -> String {
     format!(
         "one transfer to keyhost exceeded the limit of {} bytes (it grows with the limits `log`, `metadata`, `secret_bytes` and `storage`)",

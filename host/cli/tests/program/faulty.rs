@@ -492,10 +492,10 @@ fn an_unsupported_wasi_version_is_reported() {
 fn a_canonical_interface_name_is_not_mistaken_for_another_version_or_a_missing_grant() {
     let export = r#"(export "keyhost:plugin/key-provider@0.2.0" (instance $i))"#;
     for items in [
-        r#"(export "keyhost:plugin/key-provider@0.2" (versionsuffix ".0") (instance $i))"#,
+        r#"(export "keyhost:plugin/key-provider@0.2" (version-suffix ".0") (instance $i))"#,
         r#"(export "keyhost:plugin/key-provider@0.2" (instance $i))"#,
-        &format!(r#"(import "keyhost:plugin/log@0.2" (versionsuffix ".0") (instance)) {export}"#),
-        &format!(r#"(import "wasi:io/poll@0.2" (versionsuffix ".6") (instance)) {export}"#),
+        &format!(r#"(import "keyhost:plugin/log@0.2" (version-suffix ".0") (instance)) {export}"#),
+        &format!(r#"(import "wasi:io/poll@0.2" (version-suffix ".6") (instance)) {export}"#),
     ] {
         let path = wat(
             "canonical.wasm",

@@ -1,6 +1,6 @@
 //! AWS credentials: resolved by the AWS SDK, and then exchanged for the block's roles.
 
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use aws_config::profile::{ProfileFileCredentialsProvider, ProfileSet};
 use aws_config::provider_config::ProviderConfig;
@@ -17,6 +17,7 @@ use parking_lot::Mutex;
 use tokio::runtime::Builder;
 
 use super::attributes::Attributes;
+use super::cache::Cache;
 use super::role::{Role, Roles};
 use super::shared_files::expand;
 use super::{service, transport};
@@ -35,12 +36,6 @@ const CREDENTIAL_SETTINGS: [&str; 5] = [
     "sso_account_id",
 ];
 
-/// How long credentials are cached at most.
-const CACHE_LIFETIME: Duration = Duration::from_secs(600);
-
-/// Credentials are refreshed this long before they expire.
-const EXPIRY_MARGIN: Duration = Duration::from_secs(60);
-
 /// The AWS identity and SDK configuration of a block.
 pub(super) struct Account {
     pub(super) config: SdkConfig,
@@ -49,7 +44,7 @@ pub(super) struct Account {
     roles: Roles,
     /// The block's attribute.
     profile: Option<String>,
-    cached: Mutex<Option<(SystemTime, Credentials)>>,
+    cache: Mutex<Cache>,
 }
 
 impl Account {
@@ -103,28 +98,14 @@ impl Account {
                 role: Role::assumed(settings)?,
             },
             profile: attributes.profile.clone(),
-            cached: Mutex::default(),
+            cache: Mutex::default(),
         })
     }
 
     /// Returns the cached credentials, or fetches new ones if they are stale.
     pub(super) fn credentials(&self) -> Result<Credentials> {
-        let mut cached = self.cached.lock();
-        let now = SystemTime::now();
-        if let Some((refresh_at, credentials)) = &*cached
-            && now < *refresh_at
-        {
-            return Ok(credentials.clone());
-        }
-
-        let credentials = block_on(self.roles.assume(&self.config, self.profile.as_deref()))??;
-        let latest = now + CACHE_LIFETIME;
-        let refresh_at = match credentials.expiry() {
-            Some(expiry) => latest.min(expiry - EXPIRY_MARGIN),
-            None => latest,
-        };
-        *cached = Some((refresh_at, credentials.clone()));
-        Ok(credentials)
+        let fetch = || block_on(self.roles.assume(&self.config, self.profile.as_deref()))?;
+        self.cache.lock().get(SystemTime::now(), fetch)
     }
 
     /// Names the owner of `credentials` for errors: by ARN, or by access key ID if STS fails.

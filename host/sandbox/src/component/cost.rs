@@ -17,7 +17,7 @@ use wasmtime_environ::wasmparser::{
 };
 
 use super::imports::damage;
-use crate::engine::FEATURES;
+use crate::engine::{FEATURES, MAXIMUM_PER_MODULE};
 use function::FunctionCost;
 use interface::Definitions;
 
@@ -149,6 +149,10 @@ impl Estimator {
 
         match (self.open.last_mut(), types) {
             (Some((Encoding::Module, instance)), _) => {
+                if types.is_some_and(|types| types.table_count() > MAXIMUM_PER_MODULE) {
+                    bail!("one of its modules has more than {MAXIMUM_PER_MODULE} tables");
+                }
+
                 let cost = module::estimate(payload, types, self.length)?;
                 self.retained += cost.retained;
                 self.work += cost.work;

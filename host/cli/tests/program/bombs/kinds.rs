@@ -63,6 +63,10 @@ pub(super) const KINDS: &[Kind] = &[
     kind("functions", 5_000, "(core module {(func)})"),
     kind("functions, wide", 20, "(core module (type $t (func (param [i32 ]))) {(func (type $t))})"),
     kind("tables", 7, "(core module (func $f) {(table 1000000 funcref)} {(elem (table %) (i32.const 999999) func $f)})"),
+    kind("tables, initialized", 100, "(core module {(table 1 funcref (ref.null func))})"),
+    kind("tables, initialized, in many modules", 450, "{(core module
+        (table 1 funcref (ref.null func)) (table 1 funcref (ref.null func)) (table 1 funcref (ref.null func))
+        (table 1 funcref (ref.null func)) (table 1 funcref (ref.null func)) (table 1 funcref (ref.null func)))}"),
     kind("memories", 100, "(core module $m {(memory 0)}) (core instance (instantiate $m))"),
     kind("globals", 10_000, "(core module $m {(global (mut i32) (i32.const 0))}) (core instance (instantiate $m))"),
     kind("globals, functions", 10_000, "(core module (func $f) {(global funcref (ref.func $f))})"),

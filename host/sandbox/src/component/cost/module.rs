@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use wasmtime_environ::wasmparser::types::{EntityType, TypesRef};
 use wasmtime_environ::wasmparser::{
     self, CompositeInnerType, ConstExpr, DataKind, DataSectionReader, ElementItems, ExternalKind,
-    Operator, Payload,
+    Operator, Payload, TableInit,
 };
 
 use crate::engine::maximum_sparse_image;
@@ -29,6 +29,9 @@ const FUNCTION: u64 = 7 << 10;
 
 const TABLE_ELEMENT: u64 = 16;
 
+/// The cost of the generated loop that fills a table with its initial value.
+const TABLE_INITIALIZER: u64 = 24 << 10;
+
 /// The largest table that the compiler initializes, in elements.
 const LARGEST_TABLE: u64 = 1 << 20;
 
@@ -51,7 +54,7 @@ const INSTANCE_TABLE: u64 = 256;
 const INSTANCE_MEMORY: u64 = 4 << 10;
 
 /// The cost of a segment that generated code copies at instantiation.
-const COPIED_SEGMENT: u64 = 36 << 10;
+const COPIED_SEGMENT: u64 = 48 << 10;
 
 /// How many copies of a memory image exist: one each in the compiler, in its output and in the
 /// loaded program.
@@ -98,7 +101,11 @@ pub(super) fn estimate(
         Payload::TableSection(section) => {
             add(section.count().into(), 0, INSTANCE_TABLE);
             for table in section.clone() {
-                add(table?.ty.initial.min(LARGEST_TABLE), TABLE_ELEMENT, 0);
+                let table = table?;
+                add(table.ty.initial.min(LARGEST_TABLE), TABLE_ELEMENT, 0);
+                if matches!(table.init, TableInit::Expr(_)) {
+                    add(1, TABLE_INITIALIZER, 0);
+                }
             }
         }
         Payload::GlobalSection(section) => {

@@ -194,6 +194,33 @@ fn unsupported_constructs_are_named_in_the_error() {
     assert_refused(nested, "nested instance types");
 }
 
+/// A pooling engine could not run it, so no engine does.
+#[test]
+fn a_module_with_more_than_a_hundred_tables_is_refused() {
+    let module = |imported: usize, defined: usize| {
+        let imports =
+            (0..imported).map(|index| format!(r#"(import "" "{index}" (table 0 funcref))"#));
+        let imports: String = imports.collect();
+        format!(
+            "(core module {imports} {})",
+            "(table 0 funcref)".repeat(defined)
+        )
+    };
+    assert!(estimate(&module(0, 100)).is_ok());
+    assert!(estimate(&module(50, 50)).is_ok());
+    assert_refused(&module(0, 101), "more than 100 tables");
+    assert_refused(&module(50, 51), "more than 100 tables");
+    assert_refused(&module(101, 0), "more than 100 tables");
+}
+
+#[test]
+fn the_initializers_of_tables_count_in_every_module() {
+    let tables = "(table 1 funcref (ref.null func))".repeat(100);
+    let modules = |count| format!("(core module {tables})").repeat(count);
+    assert!(estimate(&modules(10)).is_ok());
+    assert_refused(&modules(100), "more memory");
+}
+
 #[test]
 fn a_damaged_file_is_reported_with_an_offset() {
     let mut wasm = wat::parse_str("(component (core module (func i32.const 1)))").expect("WAT");
