@@ -2,7 +2,7 @@
 //!
 //! A file of one kilobyte can expand to gigabytes through nested instances, types that double at
 //! every level, or calls that pass a thousand values. Costs are in bytes unless stated otherwise.
-//! The cost constants are measurements of wasmtime 48, rounded up.
+//! The cost constants are measurements of wasmtime 48 and 52, rounded up.
 
 mod function;
 mod interface;

@@ -112,6 +112,9 @@ pub(super) const KINDS: &[Kind] = &[
     kind("loops", 3_000, "(core module (func {loop end }))"),
     kind("loops, with locals", 30, "(core module (func (param i32) (local [i32 ]) {loop }
         [(local.set ^ (i32.add (local.get ^) (i32.const 1)))] {local.get 0 br_if 0 end }))"),
+    kind("loops in a row, with locals", 150, "(core module (func (param i32) (result i32) (local [i32 ])
+        [(local.set ^ (i32.eqz (local.get %)))] {(loop)}
+        [(local.set 0 (i32.add (local.get 0) (local.get ^)))] local.get 0))"),
     kind("jump tables, with locals", 600, "(core module (func (param i32) (local [i64 ])
         (loop [(local.set ^ (i64.add (local.get ^) (i64.const 1)))] (br_table {0 } (local.get 0)))))"),
     kind("jump tables, with only a default", 200, "(core module (func (param i32) (local [i32 ])
@@ -124,6 +127,9 @@ pub(super) const KINDS: &[Kind] = &[
     kind("calls", 10_000, "(core module (func $f) (func {call $f }))"),
     kind("calls, indirect", 3_000, "(core module (type $t (func)) (table 9 funcref)
         (func (param i32) {local.get 0 call_indirect (type $t) }))"),
+    kind("calls, indirect, with locals", 250, "(core module (table 9 funcref) (func (param i32) (result i32) (local [i32 ])
+        [(local.set ^ (i32.eqz (local.get %)))] {(call_indirect (local.get 0))}
+        [(local.set 0 (i32.add (local.get 0) (local.get ^)))] local.get 0))"),
     kind("calls, wide", 20, "(core module (type $t (func (param [i32 ]) (result [i32 ])))
         (func $f (type $t) unreachable) (func [i32.const % ] {call $f } [drop ]))"),
     kind("blocks, wide", 15, "(core module (type $t (func (param [i32 ]) (result [i32 ])))
@@ -136,13 +142,20 @@ pub(super) const KINDS: &[Kind] = &[
         [(if (local.get 0) (then (local.set 1 (i32.mul (local.get 0) (local.get 1)))))] local.get 1)})"),
     kind("functions, with values", 20, "(core module {(func (param i32) (result i32)
         local.get 0 [local.get 0 i32.eqz ] [i32.add ])})"),
-    kind("memory growth", 3_000, "(core module (memory 0) (func (result i32) i32.const 0 {memory.grow }))"),
+    kind("memory growth", 2_200, "(core module (memory 0) (func (result i32) i32.const 0 {memory.grow }))"),
     kind("memory growth, with locals", 550, "(core module (memory 0) (func (param i32) (result i32) (local [i32 ])
         [(local.set ^ (i32.eqz (local.get %)))] {(drop (memory.grow (local.get 0)))}
         [(local.set 0 (i32.add (local.get 0) (local.get ^)))] local.get 0))"),
-    kind("table copies", 850, "(core module (table 9 funcref) (func (param i32)
+    kind("memory copies", 2_000, "(core module (memory 1) (func (param i32)
+        {(memory.copy (local.get 0) (local.get 0) (local.get 0))}))"),
+    kind("table initializations", 1_200, "(core module (table 9 funcref) (func $f) (elem func $f) (func (param i32)
+        {(table.init 0 (local.get 0) (local.get 0) (local.get 0))}))"),
+    kind("table fills, with locals", 120, "(core module (table 9 funcref) (func (param i32) (result i32) (local [i32 ])
+        [(local.set ^ (i32.eqz (local.get %)))] {(table.fill (local.get 0) (ref.null func) (local.get 0))}
+        [(local.set 0 (i32.add (local.get 0) (local.get ^)))] local.get 0))"),
+    kind("table copies", 650, "(core module (table 9 funcref) (func (param i32)
         {(table.copy (local.get 0) (local.get 0) (local.get 0))}))"),
-    kind("table copies, with locals", 120, "(core module (table 9 funcref) (func (param i32) (result i32) (local [i32 ])
+    kind("table copies, with locals", 65, "(core module (table 9 funcref) (func (param i32) (result i32) (local [i32 ])
         [(local.set ^ (i32.eqz (local.get %)))] {(table.copy (local.get 0) (local.get 0) (local.get 0))}
         [(local.set 0 (i32.add (local.get 0) (local.get ^)))] local.get 0))"),
 

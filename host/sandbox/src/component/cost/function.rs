@@ -8,7 +8,7 @@
 //! 2. Each use of a local costs an amount for the blocks and loops since its last use; see
 //!    [`LiveLocals`].
 //!
-//! The costs are in bytes. They are measurements of wasmtime 48, rounded up. The parent module
+//! The costs are in bytes. They are measurements of wasmtime 48 and 52, rounded up. The parent module
 //! compares the result with its budgets, and its tests have the shapes that must be refused.
 
 use std::mem;
@@ -46,7 +46,7 @@ const BRANCH: u64 = 4 << 10;
 const SLOW: u64 = 24 << 10;
 
 /// The cost of a slow operator that loops over the elements of a table.
-const TABLE_LOOP: u64 = 64 << 10;
+const TABLE_LOOP: u64 = 80 << 10;
 
 /// The cost of each operand and result of a branch or a slow operator.
 const PASSED: u64 = 2 << 10;
@@ -63,6 +63,9 @@ const LIVE_VALUE: u64 = 17;
 
 /// The cost of each value that stays live from one basic block to the next.
 const CARRIED: u64 = 80;
+
+/// A loop's checks carry every live value, at the cost of this many basic blocks.
+const LOOP_HEAD_BLOCKS: u64 = 8;
 
 /// The cost of each local that a loop uses.
 const LOOPED: u64 = 2 << 10;
@@ -158,7 +161,7 @@ fn estimate_operator(
         // A loop is slow, because its head checks the fuel and the deadline.
         Operator::Loop { .. } => {
             locals.enter_loop(depth + 1);
-            SLOW + PASSED_TO_LOOP * values + carried_stack
+            SLOW + PASSED_TO_LOOP * values + carried_stack * LOOP_HEAD_BLOCKS
         }
         Operator::Block { .. } | Operator::If { .. } | Operator::Else => {
             locals.add_blocks(1);
@@ -221,15 +224,14 @@ fn expansion(operator: &Operator<'_>) -> Option<Expansion> {
         | Operator::ElemDrop { .. } => (SLOW, 0),
         Operator::CallIndirect { .. }
         | Operator::ReturnCallIndirect { .. }
-        | Operator::TableGet { .. } => (SLOW, 1),
+        | Operator::TableGet { .. } => (SLOW, 5),
         Operator::MemoryGrow { .. }
         | Operator::MemoryCopy { .. }
         | Operator::MemoryFill { .. }
-        | Operator::MemoryInit { .. } => (SLOW, 2),
-        Operator::TableGrow { .. } | Operator::TableFill { .. } | Operator::TableInit { .. } => {
-            (TABLE_LOOP, 4)
-        }
-        Operator::TableCopy { .. } => (2 * TABLE_LOOP, 10),
+        | Operator::MemoryInit { .. } => (2 * SLOW, 2),
+        Operator::TableGrow { .. } | Operator::TableInit { .. } => (TABLE_LOOP, 4),
+        Operator::TableFill { .. } => (TABLE_LOOP, 10),
+        Operator::TableCopy { .. } => (2 * TABLE_LOOP, 18),
         _ => return None,
     };
     Some(Expansion { cost, blocks })
@@ -309,7 +311,7 @@ impl LiveLocals {
     }
 
     fn enter_loop(&mut self, depth: u32) {
-        self.add_blocks(1);
+        self.add_blocks(LOOP_HEAD_BLOCKS);
         self.loops.push(OpenLoop {
             depth,
             start: self.position,

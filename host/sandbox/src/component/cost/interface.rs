@@ -11,7 +11,7 @@
 //! The validator expands types too, so each section is estimated *before* it is validated. `types`
 //! then holds only the earlier sections, and any index in this one may be out of range.
 //!
-//! The constants are measurements of wasmtime 48, rounded up. The parent module compares the total
+//! The constants are measurements of wasmtime 48 and 52, rounded up. The parent module compares the total
 //! with its memory budget.
 
 use std::collections::HashMap;
