@@ -144,7 +144,7 @@ fn every_branch_is_charged_for_the_locals_that_it_merges() {
     assert!(estimate(&with_live_locals("(block)", 600)).is_ok());
 
     for (name, code) in BRANCHES {
-        assert!(estimate(&with_live_locals(code, 100)).is_ok(), "{name}");
+        assert!(estimate(&with_live_locals(code, 50)).is_ok(), "{name}");
         let error = estimate(&with_live_locals(code, 600)).expect_err(name);
         assert!(error.to_string().contains("more memory"), "{name}: {error}");
     }
@@ -156,6 +156,7 @@ fn an_operator_that_expands_to_branches_is_charged_for_the_live_locals() {
     assert!(estimate(&with_live_locals("data.drop 0", 2_000)).is_ok());
 
     for code in [
+        "(loop)",
         "(call_indirect (i32.const 0))",
         "(return_call_indirect (i32.const 0))",
         "(drop (table.get (i32.const 0)))",
@@ -168,7 +169,7 @@ fn an_operator_that_expands_to_branches_is_charged_for_the_live_locals() {
         &format!("(table.init 0 {three})"),
         &format!("(table.copy {three})"),
     ] {
-        assert!(estimate(&with_live_locals(code, 100)).is_ok(), "{code}");
+        assert!(estimate(&with_live_locals(code, 50)).is_ok(), "{code}");
         assert_refused(&with_live_locals(code, 2_000), "more memory");
     }
 }

@@ -6,6 +6,7 @@ Usage: sdk.py gcp_kms|scaleway_kms encrypt|decrypt URL TOKEN KEY < INPUT
 import json
 import os
 import sys
+import warnings
 from base64 import b64decode, b64encode
 
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
@@ -22,6 +23,8 @@ def google(data):
     from google.cloud.kms_v1.services import key_management_service as kms
     from google.oauth2.credentials import Credentials
 
+    # protobuf decodes the standard Base64 of its JSON format with Python's URL-safe decoder.
+    warnings.filterwarnings("ignore", category=FutureWarning, module="google.protobuf")
     transport = kms.transports.KeyManagementServiceRestTransport(host=url.removeprefix("http://"), url_scheme="http", credentials=Credentials(token))
     call = getattr(kms.KeyManagementServiceClient(transport=transport), verb)
     return getattr(call({"name": name, source: data, "additional_authenticated_data": b"aad"}), target)
