@@ -55,7 +55,7 @@ def main() -> None:
     caption = (
         "The commands run once, in this order, in a fresh clone whose crates are already downloaded. "
         "The first three reuse each other's build, and `make test` includes installing its tools. "
-        f"The last row is the release build of both programs. {processor()}, {time.strftime('%Y-%m-%d')}."
+        f"The last row is the release build of all three programs. {processor()}, {time.strftime('%Y-%m-%d')}."
     )
     header = ["", "Time (minutes)", "CPU time (minutes)", "Largest process (GB)"]
     report = Report()
