@@ -26,6 +26,7 @@ use zeroize::Zeroizing;
 use super::messages::BACKEND_FILE;
 use crate::state_resolution::backend::{Backend, STATE_FILE};
 use crate::state_resolution::site::Site;
+use crate::state_resolution::tree::MODULE_MANIFEST;
 
 /// The file that gives a mirror its backend. `tofu` applies override files in the order of their
 /// names, so this one comes last.
@@ -35,9 +36,6 @@ const DATA_DIRECTORY: &str = ".terraform";
 
 /// The file in the data directory in which `tofu init` saves `-plugin-dir`.
 const PLUGIN_PATH: &str = "plugin_path";
-
-/// The file in which `tofu init` lists the installed modules.
-const MODULE_MANIFEST: &str = "modules.json";
 
 /// The entries that `tofu` keeps in its data directory.
 const DATA_ENTRIES: [&str; 4] = ["environment", "modules", PLUGIN_PATH, "providers"];

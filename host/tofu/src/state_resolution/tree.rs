@@ -31,12 +31,33 @@ const BATCH_SIZE: usize = 256;
 /// Fewer directories are listed sooner than a thread starts.
 const MINIMUM_FOR_THREADS: usize = 16;
 
+/// The file in which `tofu init` records the modules that it has downloaded.
+pub(crate) const MODULE_MANIFEST: &str = "modules.json";
+
+/// Which file names a [`Listing`] keeps.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Files {
+    All,
+    /// All names if the directory has a `*.team` or `*.states` file or a download marker, and none
+    /// otherwise. Sorting and keeping every name is slow in a large repository.
+    NearKeyFiles,
+}
+
+impl Files {
+    fn keeps(self, names: &[String]) -> bool {
+        let matters =
+            |name: &String| is_team_file(name) || name == MARKER || name == MODULE_MANIFEST;
+        self == Self::All || names.iter().any(matters)
+    }
+}
+
 /// The names in one directory, sorted.
 #[derive(Clone, Default)]
 pub(crate) struct Listing {
     pub(crate) path: PathBuf,
+    /// Empty if [`Files::NearKeyFiles`] has left them out.
     pub(crate) files: Vec<String>,
-    /// Whether one of the `files` is not regular, such as a symbolic link or a pipe.
+    /// Whether a file in the directory is not regular, such as a symbolic link or a pipe.
     pub(crate) has_special_file: bool,
     pub(crate) directories: Vec<PathBuf>,
     /// Symbolic links to directories.
@@ -46,6 +67,10 @@ pub(crate) struct Listing {
 
 impl Listing {
     pub(crate) fn read(path: &Path) -> io::Result<Self> {
+        Self::read_with(path, Files::All)
+    }
+
+    fn read_with(path: &Path, files: Files) -> io::Result<Self> {
         let mut listing = Self {
             path: path.to_owned(),
             ..Self::default()
@@ -56,20 +81,23 @@ impl Listing {
             let name = entry.file_name();
             let kind = entry.file_type()?;
             let path = || path.join(&name);
-            let name = name.to_string_lossy();
 
             listing.is_repository |= name == ".git";
-            match &*name {
-                name if DOWNLOADS.contains(&name) => {}
+            match name.to_str() {
+                Some(name) if DOWNLOADS.contains(&name) => {}
                 _ if kind.is_dir() => listing.directories.push(path()),
                 _ if kind.is_symlink() && path().is_dir() => listing.links.push(path()),
                 _ => {
                     listing.has_special_file |= !kind.is_file();
-                    listing.files.push(name.into_owned());
+                    let name = String::from_utf8_lossy_owned(name.into_encoded_bytes());
+                    listing.files.push(name);
                 }
             }
         }
 
+        if !files.keeps(&listing.files) {
+            listing.files = Vec::new();
+        }
         listing.files.sort_unstable();
         listing.directories.sort_unstable();
         listing.links.sort_unstable();
@@ -77,11 +105,12 @@ impl Listing {
     }
 
     /// Lists several directories in parallel, and keeps their order.
-    pub(crate) fn read_each(paths: &[&Path]) -> Vec<io::Result<Self>> {
+    pub(crate) fn read_each(paths: &[&Path], files: Files) -> Vec<io::Result<Self>> {
+        let read = |path: &&Path| Self::read_with(path, files);
         if paths.len() < MINIMUM_FOR_THREADS {
-            return paths.iter().map(|path| Self::read(path)).collect();
+            return paths.iter().map(read).collect();
         }
-        threads::map_on_cores(paths, |path| Self::read(path))
+        threads::map_on_cores(paths, read)
     }
 
     pub(crate) fn has(&self, name: &str) -> bool {
@@ -104,17 +133,18 @@ impl Listing {
         self.has(STACK_FILE)
     }
 
-    /// Whether Terragrunt or `tofu init` put copies of modules here.
+    /// Whether Terragrunt or `tofu init` put copies of modules here. [`Files::keeps`] must know
+    /// every name that this looks for.
     pub(crate) fn is_download(&self) -> bool {
         // `TF_DATA_DIR` can give `.terraform` any name, so downloaded modules are recognized by
         // their manifest.
         let is_manifest = || {
-            file::read(&self.path.join("modules.json"), 4 << 20)
+            file::read(&self.path.join(MODULE_MANIFEST), 4 << 20)
                 .is_ok_and(|text| text.starts_with(br#"{"Modules":["#))
         };
         self.has(MARKER)
             || self.path.ends_with(".terragrunt-cache")
-            || self.has("modules.json") && is_manifest()
+            || self.has(MODULE_MANIFEST) && is_manifest()
     }
 }
 
@@ -211,7 +241,7 @@ impl Tree {
             if listed.is_empty() {
                 let batch = Vec::from_iter(queue.drain(..queue.len().min(BATCH_SIZE)));
                 let paths = Vec::from_iter(batch.iter().map(|(path, _)| path.as_path()));
-                let listings = Listing::read_each(&paths);
+                let listings = Listing::read_each(&paths, Files::All);
                 listed.extend(batch.into_iter().zip(listings));
             }
             let Some(((path, is_copy), listing)) = listed.pop_front() else {

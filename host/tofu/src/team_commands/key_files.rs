@@ -2,8 +2,9 @@
 //!
 //! Key files are recognized by their contents, because a variable can give one any name, and so can
 //! whoever copies it. Git's index cannot stand in for that: it knows neither what a file is, nor
-//! whether it has changed on disk. So a command that promises to find every copy opens every file,
-//! with as few system calls as possible, and the others [open fewer](Opens).
+//! whether it has changed on disk. `git grep` is slower, because it reads whole files. So a command
+//! that promises to find every copy opens every file, with as few system calls as possible, and the
+//! others [open fewer](Opens).
 
 use std::collections::HashSet;
 use std::fs::File;
@@ -30,7 +31,7 @@ use crate::state_resolution::environment::Environment;
 use crate::state_resolution::lookup::Lookup;
 use crate::state_resolution::resolver::file_metadata;
 use crate::state_resolution::state_list::key_files_in;
-use crate::state_resolution::tree::{Listing, Tree, is_ignored_data};
+use crate::state_resolution::tree::{Files, Listing, Tree, is_ignored_data};
 
 /// Leaves room for a byte order mark or a conflict marker before the header.
 const HEAD_LENGTH: usize = 64;
@@ -78,10 +79,11 @@ pub(super) fn search(lookup: &Lookup, top: &Path) -> Found {
 fn search_with(lookup: &Lookup, top: &Path, opens: Opens) -> Found {
     let top = canonical(top);
     let mut found = Found::default();
-    let mut list = || list_directories(lookup, &top, &mut found);
+    let mut list = |files| list_directories(lookup, &top, files, &mut found);
     let (ignored, listings) = match opens {
-        Opens::Unignored => side_by_side(|| git::ignored_paths(&top), list),
-        Opens::Named | Opens::All => (HashSet::new(), list()),
+        Opens::Named => (HashSet::new(), list(Files::NearKeyFiles)),
+        Opens::Unignored => side_by_side(|| git::ignored_paths(&top), || list(Files::All)),
+        Opens::All => (HashSet::new(), list(Files::All)),
     };
 
     let matches = map_on_cores(&listings, |listing| matches_in(listing, opens, &ignored));
@@ -105,14 +107,14 @@ fn search_with(lookup: &Lookup, top: &Path, opens: Opens) -> Found {
 }
 
 /// The directories to search, sorted. Records those that it has to leave out in `found`.
-fn list_directories(lookup: &Lookup, top: &Path, found: &mut Found) -> Vec<Listing> {
+fn list_directories(lookup: &Lookup, top: &Path, files: Files, found: &mut Found) -> Vec<Listing> {
     let mut listings = Vec::new();
     let mut level = vec![top.to_owned()];
     while !level.is_empty() {
         let paths = Vec::from_iter(level.iter().map(PathBuf::as_path));
         let mut next_level = Vec::new();
 
-        for (&directory, listing) in paths.iter().zip(Listing::read_each(&paths)) {
+        for (&directory, listing) in paths.iter().zip(Listing::read_each(&paths, files)) {
             match listing {
                 Ok(listing) if directory != top && listing.is_download() => {}
                 Ok(listing) if directory != top && listing.is_repository => {
