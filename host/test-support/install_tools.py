@@ -4,14 +4,15 @@ Usage: install_tools.py DIRECTORY NAME...
 
 Each program comes from PATH, else from conda-forge through micromamba, else from its maker's
 release, verified against the published checksums. KEYHOST_TOOLS_MIRROR replaces the "https://"
-of release URLs. If the release cannot be downloaded, tofu and Terragrunt are built from their Go
-modules. A tofu, terraform or terragrunt on PATH must have the pinned version.
+of release URLs. A tofu, terraform or terragrunt on PATH must have the pinned version.
+
+conda-forge lacks the pinned tofu and Terragrunt. If their releases cannot be downloaded either, the
+tests get conda-forge's older tofu, and Terragrunt from `go install`.
 
 The name `older` installs the older releases of tofu and Terragrunt, in DIRECTORY/older.
 """
 
 import hashlib
-import json
 import os
 import platform
 import shutil
@@ -21,16 +22,6 @@ import tempfile
 import urllib.request
 from pathlib import Path
 from typing import NamedTuple
-
-
-class GoModule(NamedTuple):
-    path: str
-    # The directory of the program within the module.
-    package: str
-    # Sets the variable from which the program reports its version.
-    version_setting: str
-    # A module's archive lacks its nested modules. Each pair is such a directory, and the module to put there.
-    nested: tuple[tuple[str, str], ...] = ()
 
 
 class Tool(NamedTuple):
@@ -46,11 +37,17 @@ class Tool(NamedTuple):
     executable: str = ""
     # False if macOS has to run the x86-64 release, through Rosetta.
     apple_silicon: bool = True
-    go_module: GoModule | None = None
+    # If the release cannot be downloaded: the version to take from conda-forge instead.
+    substitute: str = ""
+    # If the release cannot be downloaded: the name to give `go install`.
+    go_package: str = ""
 
 
-# CI cannot download the makers' releases. It builds tofu and Terragrunt, and has Go on PATH. It gets the
-# other programs from conda-forge, so each of those is pinned to the newest version there.
+# A few tests also run with these releases, which behave differently and are still in use.
+OLDER = {"tofu": "1.11.5", "terragrunt": "1.0.6"}
+
+# CI cannot download the makers' releases, so a program without a fallback is pinned to the newest
+# version on conda-forge.
 TOOLS = {
     "cargo-deny": Tool("0.19.0", "cargo-deny"),
     "consul": Tool(
@@ -111,11 +108,7 @@ TOOLS = {
         "github.com/gruntwork-io/terragrunt/releases/download/v{version}",
         "terragrunt_{os}_{arch}",
         "SHA256SUMS",
-        go_module=GoModule(
-            "github.com/gruntwork-io/terragrunt",
-            ".",
-            "github.com/gruntwork-io/terragrunt/internal/version.Version=v{version}",
-        ),
+        go_package="github.com/gruntwork-io/terragrunt",
     ),
     "tofu": Tool(
         "1.13.15",
@@ -123,12 +116,7 @@ TOOLS = {
         "github.com/opentofu/opentofu/releases/download/v{version}",
         "tofu_{version}_{os}_{arch}.zip",
         "tofu_{version}_SHA256SUMS",
-        go_module=GoModule(
-            "github.com/opentofu/opentofu",
-            "./cmd/tofu",
-            "github.com/opentofu/opentofu/version.dev=no",
-            nested=(("go-vendor/go-getter", "github.com/hashicorp/go-getter@v1.8.10"),),
-        ),
+        substitute=OLDER["tofu"],
     ),
     "vault": Tool(
         "2.0.1",
@@ -138,9 +126,6 @@ TOOLS = {
         "vault_{version}_SHA256SUMS",
     ),
 }
-
-# A few tests also run with these releases, which behave differently and are still in use.
-OLDER = {"tofu": "1.11.5", "terragrunt": "1.0.6"}
 
 # The programs whose version is checked, and how their `--version` names them.
 PRODUCTS = {"tofu": "OpenTofu", "terraform": "Terraform", "terragrunt": "terragrunt version"}
@@ -227,48 +212,40 @@ def from_crates_io(name, tool, prefix):
     return prefix / "bin" / name
 
 
-def copy_go_module(go: str | Path, module: str, destination: Path, environment: dict[str, str]) -> None:
-    """Go verifies the download against its checksum database."""
-    command = [go, "mod", "download", "-json", module]
-    run = subprocess.run(command, cwd=destination.anchor, env=environment, stdout=subprocess.PIPE, check=False)
-    download = json.loads(run.stdout)
-    if "Error" in download:
-        sys.exit(f"error: failed to download {module}: {download['Error']}")
-    shutil.copytree(download["Dir"], destination, dirs_exist_ok=True)
-
-
-def from_go_module(name: str, version: str, module: GoModule, prefix: Path) -> Path:
+def from_go_install(name: str, tool: Tool, prefix: Path) -> Path:
     directory = prefix.parent
     go = from_path("go", directory / "bin") or install("go", TOOLS["go"], directory)
-    print(f"building {name} {version} from its Go module, which takes several minutes", file=sys.stderr)
+    print(f"installing {name} {tool.version} with `go install`, which takes several minutes", file=sys.stderr)
 
-    # The sources and intermediate files take gigabytes, and no test needs them.
+    # Go's caches take gigabytes, and no test needs them.
     with tempfile.TemporaryDirectory(dir=directory) as temporary:
-        source = Path(temporary, "source")
-        built = Path(temporary, "built")
         environment = os.environ | {
             "CGO_ENABLED": "0",
+            "GOBIN": str(prefix),
             "GOCACHE": f"{temporary}/cache",
-            "GOFLAGS": "-buildvcs=false -modcacherw",
             "GOMODCACHE": f"{temporary}/modules",
         }
-
-        copy_go_module(go, f"{module.path}@v{version}", source, environment)
-        for subdirectory, nested in module.nested:
-            copy_go_module(go, nested, source / subdirectory, environment)
-            # Its own requirements would change the versions that the outer module has locked.
-            (source / subdirectory / "go.mod").write_text(f"module {nested.partition('@')[0]}\n\ngo 1.26.0\n")
-
-        flags = f"-s -w -X {module.version_setting.format(version=version)}"
-        command = [go, "build", "-trimpath", "-gcflags=all=-dwarf=false", "-ldflags", flags, "-o", built / name]
-        subprocess.run([*command, module.package], cwd=source, env=environment, check=True)
-        built.rename(prefix)
+        without_debug_information = ["-gcflags=all=-dwarf=false", "-ldflags=-s -w"]
+        command = [go, "install", "-modcacherw", *without_debug_information, f"{tool.go_package}@v{tool.version}"]
+        subprocess.run(command, env=environment, check=True)
     return prefix / name
+
+
+def from_substitute(name: str, tool: Tool, directory: Path) -> Path | None:
+    substitute = tool._replace(version=tool.substitute)
+    prefix = directory / f"{name}-{substitute.version}"
+    program = find_executable(name, substitute, prefix) or from_conda(name, substitute, prefix)
+    if program:
+        print(f"note: the tests use {name} {substitute.version}, because {tool.version} is unavailable", file=sys.stderr)
+    return program
 
 
 def install(name: str, tool: Tool, directory: Path) -> Path:
     prefix = directory / f"{name}-{tool.version}"
-    if program := find_executable(name, tool, prefix) or from_conda(name, tool, prefix):
+    if program := find_executable(name, tool, prefix):
+        return program
+    is_on_conda = not tool.substitute and not tool.go_package
+    if is_on_conda and (program := from_conda(name, tool, prefix)):
         return program
     if not tool.release:
         return from_crates_io(name, tool, prefix)
@@ -276,10 +253,11 @@ def install(name: str, tool: Tool, directory: Path) -> Path:
     try:
         return from_release(name, tool, prefix)
     except DownloadError as error:
-        if tool.go_module is None:
-            sys.exit(f"error: {error}\nhelp: put the program or micromamba on PATH")
-        print(error, file=sys.stderr)
-        return from_go_module(name, tool.version, tool.go_module, prefix)
+        if tool.go_package:
+            return from_go_install(name, tool, prefix)
+        if tool.substitute and (program := from_substitute(name, tool, directory)):
+            return program
+        sys.exit(f"error: {error}\nhelp: put the program or micromamba on PATH")
 
 
 def link(program: str | Path, path: Path) -> None:
@@ -290,7 +268,7 @@ def link(program: str | Path, path: Path) -> None:
 
 def install_older(directory: Path) -> None:
     for name, version in OLDER.items():
-        tool = TOOLS[name]._replace(version=version, go_module=None)
+        tool = TOOLS[name]._replace(version=version, substitute="", go_package="")
         link(install(name, tool, directory), directory / "older" / name)
 
 
