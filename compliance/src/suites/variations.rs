@@ -21,8 +21,9 @@ mod sent_secrets;
 use std::collections::BTreeSet;
 use std::fmt;
 
-use chrono::DateTime;
 use serde_json::Value;
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 use crate::case::example::Example;
 use crate::check::Finding;
@@ -234,7 +235,7 @@ impl fmt::Display for Change<'_> {
 /// The empty value that a parser of `value` still accepts.
 fn emptied(value: &Value) -> Value {
     match value.as_str() {
-        Some(text) if DateTime::parse_from_rfc3339(text).is_ok() => "1970-01-01T00:00:00Z".into(),
+        Some(text) if OffsetDateTime::parse(text, &Rfc3339).is_ok() => "1970-01-01T00:00:00Z".into(),
         Some(text) if text.parse::<u64>().is_ok() => "0".into(),
         Some(_) => "".into(),
         None => 0.into(),

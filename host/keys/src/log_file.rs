@@ -6,12 +6,12 @@ use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 use std::process;
 use std::sync::Once;
-use std::time::{SystemTime, UNIX_EPOCH};
 
-use chrono::DateTime;
 use keyhost_secrets::message::Message;
 use keyhost_secrets::{env_path, shown_text};
 use rustix::fs::OFlags;
+use time::UtcDateTime;
+use time::format_description::well_known::Rfc3339;
 
 /// The environment variable that names the file.
 const VARIABLE: &str = "KEYHOST_LOG_FILE";
@@ -75,13 +75,8 @@ fn open(path: &Path) -> io::Result<fs::File> {
 
 /// The current time in RFC 3339 format, in UTC.
 fn time() -> String {
-    let seconds = SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .map_or(0, |since| since.as_secs());
-    i64::try_from(seconds)
-        .ok()
-        .and_then(|seconds| DateTime::from_timestamp(seconds, 0))
-        .map_or_default(|time| format!("{time:?}"))
+    let now = UtcDateTime::now().truncate_to_second();
+    now.format(&Rfc3339).unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use chrono::{DateTime, Datelike, SecondsFormat};
 use keyhost_secrets::sha256::Digest;
 use serde_json::json;
+use time::UtcDateTime;
+use time::format_description::well_known::Rfc3339;
 
 use crate::cases;
 use crate::credentials::Credentials;
@@ -61,12 +62,12 @@ impl<'a> Package<'a> {
             );
         }
 
-        let created = DateTime::from_timestamp(self.created, 0)
-            .filter(|time| (0..=9999).contains(&time.year()))
+        let created = UtcDateTime::from_unix_timestamp(self.created)
+            .ok()
+            .and_then(|time| time.format(&Rfc3339).ok())
             .ok_or_else(|| {
                 Error::new(ErrorKind::InvalidInput, "the creation time is out of range")
-            })?
-            .to_rfc3339_opts(SecondsFormat::Secs, true);
+            })?;
 
         let mut repository = Repository::connect(reference, credentials)?;
         let manifest = self.upload_component(&mut repository, &created)?;

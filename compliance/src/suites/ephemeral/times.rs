@@ -10,8 +10,9 @@
 
 use std::time::Instant;
 
-use chrono::{DateTime, FixedOffset, SecondsFormat};
 use serde_json::Value;
+use time::format_description::well_known::Rfc3339;
+use time::{OffsetDateTime, UtcOffset};
 
 use super::{Cycles, each_cycle, first_cycle, leases, main_resource, not_refused, opened};
 use crate::case::{GrantedDuration, TimeUnit};
@@ -295,7 +296,7 @@ fn has_other_unit(value: &Value, unit: TimeUnit) -> bool {
         TimeUnit::Rfc3339 => value.is_number(),
         _ => value
             .as_str()
-            .is_some_and(|text| DateTime::parse_from_rfc3339(text).is_ok()),
+            .is_some_and(|text| OffsetDateTime::parse(text, &Rfc3339).is_ok()),
     }
 }
 
@@ -320,10 +321,10 @@ fn shortening(duration: &GrantedDuration, now: u64, divisor: u64, zone: i32) -> 
         let amount = amount(&duration, field, now)?.div_ceil(divisor);
         Some(match (duration.unit, &field.value) {
             (TimeUnit::Rfc3339, _) => {
-                let end = DateTime::from_timestamp((now + amount).try_into().ok()?, 0)?;
-                end.with_timezone(&FixedOffset::east_opt(zone)?)
-                    .to_rfc3339_opts(SecondsFormat::Secs, true)
-                    .into()
+                let end = (now + amount).try_into().ok()?;
+                let end = OffsetDateTime::from_unix_timestamp(end).ok()?;
+                let zone = UtcOffset::from_whole_seconds(zone).ok()?;
+                end.checked_to_offset(zone)?.format(&Rfc3339).ok()?.into()
             }
             (_, Value::String(_)) => amount.to_string().into(),
             _ => amount.into(),
@@ -340,8 +341,8 @@ fn amount(duration: &GrantedDuration, field: &Field, now: u64) -> Option<u64> {
     let value = &field.value;
     let amount = match duration.unit {
         TimeUnit::Rfc3339 => {
-            let end = DateTime::parse_from_rfc3339(value.as_str()?).ok()?;
-            u64::try_from(end.timestamp()).ok()?.checked_sub(now)?
+            let end = OffsetDateTime::parse(value.as_str()?, &Rfc3339).ok()?;
+            u64::try_from(end.unix_timestamp()).ok()?.checked_sub(now)?
         }
         _ => value.as_f64().or_else(|| value.as_str()?.parse().ok())? as u64,
     };
