@@ -235,7 +235,9 @@ impl fmt::Display for Change<'_> {
 /// The empty value that a parser of `value` still accepts.
 fn emptied(value: &Value) -> Value {
     match value.as_str() {
-        Some(text) if OffsetDateTime::parse(text, &Rfc3339).is_ok() => "1970-01-01T00:00:00Z".into(),
+        Some(text) if OffsetDateTime::parse(text, &Rfc3339).is_ok() => {
+            "1970-01-01T00:00:00Z".into()
+        }
         Some(text) if text.parse::<u64>().is_ok() => "0".into(),
         Some(_) => "".into(),
         None => 0.into(),
