@@ -56,6 +56,7 @@ fn main() -> ExitCode {
     let result = match invocation::Invocation::of(std::env::args_os()) {
         invocation::Invocation::Program(arguments) => as_program(arguments),
         invocation::Invocation::Helper(arguments) => as_helper(arguments),
+        invocation::Invocation::Plugin(arguments) => return as_plugin(&arguments),
         invocation::Invocation::Shim(arguments) => shim::run(arguments),
     };
 

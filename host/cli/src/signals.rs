@@ -1,4 +1,4 @@
-//! Handles the signals that would end the process.
+//! Handles the signals that would end the process, and SIGCHLD.
 
 use std::sync::Arc;
 
@@ -38,6 +38,14 @@ impl Work {
             }
         }
     }
+}
+
+/// Restores the default action of SIGCHLD. A parent that ignores the signal passes that on, and the
+/// kernel would then discard the exit status of `tofu`, Git and every other child.
+#[allow(unsafe_code)]
+pub(crate) fn keep_exit_statuses() {
+    // SAFETY: the default action runs no code of this process.
+    unsafe { libc::signal(libc::SIGCHLD, libc::SIG_DFL) };
 }
 
 /// Deletes temporary secrets before a signal ends the process. Call this once.
