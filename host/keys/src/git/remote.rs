@@ -80,13 +80,14 @@ const REMOVED_VARIABLES: [&str; 12] = [
 ];
 
 /// What Git, curl and SSH print if the server wants other credentials.
-const REFUSALS: [&str; 6] = [
+const REFUSALS: [&str; 7] = [
     "Authentication failed",
     "Permission denied",
     "could not read Password",
     "could not read Username",
     "returned error: 401",
     "returned error: 403",
+    "unable to get password from user",
 ];
 
 /// Why Git failed in a temporary repository.
