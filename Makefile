@@ -96,7 +96,7 @@ demo: without-compiler
 # The bundled components are precompiled, so this much smaller build can run them and their copies.
 # `--workspace` gives most dependencies the features that they have in the tests, which then reuse them.
 without-compiler: setup
-	$(SHARE_BUILD_DIR) $(CARGO) build --locked --workspace --bin keyhost --bin keyhost-call --no-default-features \
+	$(SHARE_BUILD_DIR) RUSTC_WORKSPACE_WRAPPER= $(CARGO) build --locked --workspace --bins --no-default-features \
 		--target-dir target/without-compiler
 
 # Many tests wait for I/O, so run more of them than there are cores.
@@ -203,13 +203,15 @@ guest-toolchain: setup
 
 check: check-rust check-scripts check-dependencies
 
+# Clippy lints the host while it compiles it. `.ci/run` builds the tests in the same way, so there Cargo only repeats the warnings.
+LINTING_CARGO = RUSTC_WORKSPACE_WRAPPER=clippy-driver CARGO_BUILD_WARNINGS=deny $(CARGO)
 check-rust: setup
 	$(CARGO) fmt --all --check
 	cd guest-providers && $(CARGO) fmt --all --check
 	cd host/cli/benches/plain-pbkdf2 && $(CARGO) fmt --check && $(CARGO) clippy --locked -- -D warnings
-	$(CARGO) clippy --locked --workspace --all-targets -- -D warnings
+	$(LINTING_CARGO) build --locked --workspace --bins --tests --examples --bench '*'
 	cd guest-providers && $(CARGO) clippy --locked --workspace --all-targets --all-features -- -D warnings
-	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --locked --workspace --no-deps
+	RUSTDOC="$(CURDIR)/.ci/rustdoc" $(LINTING_CARGO) test --locked --workspace --doc
 
 check-scripts:
 	sh host/test-support/setup.sh "$(TOOLS)" --linters

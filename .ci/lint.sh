@@ -24,7 +24,7 @@ files '*.py' | xargs -r ruff check --no-cache --target-version py315 || status=1
 # One file at a time, because separate projects use the same module names.
 files '*.py' ':!*/tests/*' ':!host/test-support' | xargs -r -n 1 mypy --strict --follow-imports=silent --cache-dir target/mypy || status=1
 # That fixture is a copy of a released manual's script.
-files '*.sh' .ci/run ':!*/compat/*/check-pins.sh' | xargs -r shellcheck --external-sources || status=1
+files '*.sh' .ci/run .ci/rustdoc ':!*/compat/*/check-pins.sh' | xargs -r shellcheck --external-sources || status=1
 files '*.go' ':!*/compat/*' | xargs -r "$(go env GOROOT)/bin/gofmt" -d || status=1
 actionlint .github/workflows/*.yml guest-providers/templates/common/.github/workflows/*.yml || status=1
 zizmor --quiet --offline --strict-collection .github compliance/action.yml || status=1

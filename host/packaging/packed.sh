@@ -2,7 +2,7 @@
 # Checks that the packaged crates compile from their own files. Run it with `make packed`.
 #
 # `cargo package` would verify each crate with its own features, compiling wasmtime four times.
-# One workspace of all the packages reuses what `cargo clippy` has already compiled.
+# One workspace of all the packages compiles it once.
 set -eu
 cd "$(dirname "$0")/../.."
 

@@ -13,7 +13,7 @@ export GIT_CONFIG_GLOBAL="$settings/gitconfig" GIT_CONFIG_NOSYSTEM=1 PATH="${TOO
 # Rust projects reuse the guests' compiled dependencies. Each needs its own target directory, because
 # they all write plugin.wasm.
 export CARGO_BUILD_BUILD_DIR="${CARGO_BUILD_BUILD_DIR:-$PWD/guest-providers/target}"
-unset CARGO_TARGET_DIR
+unset CARGO_TARGET_DIR RUSTC_WORKSPACE_WRAPPER
 # A pipe to a filter would hide the exit status of a command, so transcripts send its output here.
 export OUT="$settings/output"
 umask 022

@@ -24,7 +24,7 @@ def isolate() -> None:
     """Keep the clone from using this checkout's tools, or the user's compiled dependencies."""
     tools = f"{os.environ.pop('TOOLS')}/bin"
     path = [directory for directory in os.get_exec_path() if directory != tools]
-    for name in ["MAKEFLAGS", "CARGO_TARGET_DIR", "CARGO_INCREMENTAL", "CI_FIXED_ADDRESS"]:
+    for name in ["MAKEFLAGS", "CARGO_TARGET_DIR", "CARGO_INCREMENTAL", "CI_FIXED_ADDRESS", "RUSTC_WORKSPACE_WRAPPER"]:
         os.environ.pop(name, None)
     os.environ.update(
         PATH=os.pathsep.join(path),
@@ -55,7 +55,7 @@ def main() -> None:
     caption = (
         "The commands run once, in this order, in a fresh clone whose crates are already downloaded. "
         "The first three reuse each other's build, and `make test` includes installing its tools. "
-        f"The last row is the release build of all three programs. {processor()}, {time.strftime('%Y-%m-%d')}."
+        f"The last row is the release build. {processor()}, {time.strftime('%Y-%m-%d')}."
     )
     header = ["", "Time (minutes)", "CPU time (minutes)", "Largest process (GB)"]
     report = Report()
