@@ -4,7 +4,8 @@ The tier `test` has the Rust tests that are not ignored, and the transcripts in 
 The tier `test-all` has the other transcripts. An ignored Rust test belongs to the `make` target
 that its reason names, as in #[ignore = "needs Redis: `make test-all`"].
 
-The slowest jobs in `durations.json` start first, so that no core is idle at the end.
+`durations.json` has the elapsed time and the CPU time of the expensive jobs. The slowest start first,
+so that no core is idle at the end.
 """
 
 import argparse
@@ -27,7 +28,7 @@ TIERS = ("test", "test-all", "endurance")
 TRANSCRIPTS = Path("host/cli/tests/transcripts")
 DURATIONS = Path(__file__).with_name("durations.json")
 # The order of quicker jobs hardly matters.
-SLOW_SECONDS = 30
+SLOW_SECONDS = 10
 CARGO_TEST = [*shlex.split(os.environ.get("CARGO", "cargo")), "test", "--locked", "--workspace", "--no-fail-fast"]
 LISTED_TEST = r"^(\S+): test$"
 # Transcripts run the compliance checks of these, with their grants.
@@ -195,6 +196,22 @@ def report(job: Job, result: Result) -> None:
         print(f"       {line}", flush=True)
 
 
+def record(recorded: dict[str, dict[str, int]], results: dict[str, Result]) -> None:
+    """Writes a line for each slow job, starting with the one that takes the most CPU time."""
+    for name, result in results.items():
+        recorded[name] = {"cpu_seconds": round(result.cpu_seconds), "seconds": round(result.seconds)}
+    by_cost = sorted(recorded.items(), key=lambda job: -job[1]["cpu_seconds"])
+    lines = [f"  {json.dumps(name)}: {json.dumps(times)}" for name, times in by_cost if times["seconds"] >= SLOW_SECONDS]
+    DURATIONS.write_text("{\n" + ",\n".join(lines) + "\n}\n")
+
+
+def print_costs(results: dict[str, Result]) -> None:
+    costs = Counter({name: round(result.cpu_seconds) for name, result in results.items()})
+    print(f"\nThe jobs took {costs.total()} s of CPU time. The most expensive were:")
+    for name, seconds in costs.most_common(10):
+        print(f"{seconds:5} s  {name}")
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--tier", action="append", choices=TIERS, required=True)
@@ -212,7 +229,7 @@ def main() -> int:
     if arguments.without:
         names -= named_in(arguments.without, jobs)
     recorded = json.loads(DURATIONS.read_text())
-    jobs = sorted((job for job in jobs if job.name in names), key=lambda job: -recorded.get(job.name, 0))
+    jobs = sorted((job for job in jobs if job.name in names), key=lambda job: -recorded.get(job.name, {}).get("seconds", 0))
 
     # The tests send these signals, which `nohup` and `&` make every descendant ignore. A handler is
     # not inherited.
@@ -221,7 +238,7 @@ def main() -> int:
             signal.signal(number, lambda *_: None)
 
     totals: Counter[str] = Counter()
-    durations: Counter[str] = Counter()
+    results: dict[str, Result] = {}
     errors = []
     # Many tests wait for I/O, so run more of them than there are cores.
     pool = ThreadPoolExecutor(min((os.cpu_count() or 1) + 2, 12))
@@ -231,7 +248,7 @@ def main() -> int:
             job, result = running[finished], finished.result()
             report(job, result)
             totals += result.totals()
-            durations[job.name] = round(result.seconds)
+            results[job.name] = result
             if result.status:
                 errors.append(f"error: {job.name} failed")
             elif result.skips() and arguments.skips == "deny":
@@ -242,9 +259,8 @@ def main() -> int:
         pool.shutdown(cancel_futures=True)
 
     if arguments.record:
-        slow = {name: seconds for name, seconds in {**recorded, **durations}.items() if seconds >= SLOW_SECONDS}
-        DURATIONS.write_text(json.dumps(slow, indent=2, sort_keys=True) + "\n")
-    print("\nSlowest:", *(f"{seconds:5} s  {name}" for name, seconds in durations.most_common(10)), sep="\n")
+        record(recorded, results)
+    print_costs(results)
     print("", *errors, sep="\n")
     if tiers == ["test"]:
         print("`make test-all` adds variations, real servers, Terragrunt, Terraform, other languages and the models.")
