@@ -11,8 +11,8 @@
 # make mutants        measure the compliance suite with mutants of the Rust guests and templates
 # make endurance      run the tests that take hours
 # make bench          measure the programs and the build, and write docs/benchmarks.md; see also bench-smoke
-# make install        install into PREFIX (/usr/local) under DESTDIR; PLUGIN=no skips the plugin; see also uninstall
-# make dist           write the static archive, Debian package and wheel to target/release-files
+# make install        install into PREFIX (/usr/local) under DESTDIR; see also uninstall
+# make dist           write the archive, Debian package and wheel to target/release-files; see also dist-static
 # make deb            write a Debian package for this system's C library; see also archive, sbom
 # make check-dist     install each file of `make dist`, and run the quick start with it
 # make check-macos    type-check and lint the workspace for Apple silicon
@@ -111,7 +111,7 @@ RUN_TESTS = CARGO="$(CARGO)" python3 host/test-support/run_tests.py $(addprefix 
 
 BASIC_TRANSCRIPTS = $(shell grep '[.]md$$' host/cli/tests/transcripts/make-test.txt)
 BASIC_SOURCES = $(addprefix host/cli/tests/transcripts/,$(addprefix */,$(BASIC_TRANSCRIPTS)) *.sh) \
-	$(addprefix host/cli/tests/,*.rs program secrecy terraform) host/terraform/tests host/keyhost/tests
+	$(addprefix host/cli/tests/,*.rs program secrecy terraform) host/keyhost/tests
 
 # On its own, `make test` builds only the faulty guests that its tests mention.
 ifeq ($(MAKECMDGOALS),test)
@@ -152,7 +152,7 @@ transcripts: $(if $(NEEDS_ALL_TOOLS),tools,basic-tools) $(NEEDED_GUESTS) test-in
 	ls -S $(TRANSCRIPTS) | $(WITH_TEST_BUILD) xargs -n 1 -P 4 $(PRYSK) $(UPDATE)
 
 test-install: keyhost
-	@$(MAKE) --silent --old-file=programs install PROFILE=dev PLUGIN=yes DESTDIR="$(CURDIR)/target/installed" PREFIX=/usr
+	@$(MAKE) --silent --old-file=programs install PROFILE=dev DESTDIR="$(CURDIR)/target/installed" PREFIX=/usr
 
 guests: tools rust-guests
 	sh guest-providers/build-other-languages.sh "$(CURDIR)/$(KEYHOST)" "$(CURDIR)/$(GUESTS)"
@@ -225,9 +225,6 @@ check-dependencies: setup
 	$(CARGO) deny --locked --manifest-path guest-providers/Cargo.toml check --config "$(CURDIR)/deny.toml" $(DENY)
 	@if $(CARGO) tree --locked --package keyhost --edges normal --prefix none | grep -E '^(clap|redis|keyhost-terraform-plugin) '; then \
 		echo "error: the keyhost library must not depend on these crates by default" >&2; exit 1; fi
-	@features() { $(CARGO) tree --locked --package $$1 --edges normal --invert keyhost-keys --depth 0 --format '{f}'; }; \
-		[ "$$(features terraform-provider-keyhost)" = "$$(features keyhost-cli)" ] || { \
-		echo "error: both programs must enable the same features of keyhost-keys" >&2; exit 1; }
 	@features() { $(CARGO) tree --locked --workspace --edges $$1 --prefix none --format '{p} {f}' | sed 's/ (\*)$$//' | sort -u; }; \
 		if features no-dev | grep -vxF "$$(features normal,build,dev)"; then \
 		echo "error: a dev-dependency adds features to these crates, so the tests would compile them again" >&2; exit 1; fi

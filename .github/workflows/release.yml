@@ -55,6 +55,8 @@ jobs:
       - run: rustup default 1.100
       - if: matrix.runner == 'ubuntu-26.04'
         run: make sbom
+      - if: runner.os == 'Linux'
+        run: make dist-static
       - run: make dist
       - uses: actions/upload-artifact@v7
         with:

@@ -48,4 +48,5 @@ elif command -v micromamba >/dev/null; then
 else
     no_standard_library
 fi
+case $target in *-linux-gnu) target=$target.${GLIBC:?} ;; esac
 exec cargo-zigbuild "$command" --target "$target" "$@"

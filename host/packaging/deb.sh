@@ -21,7 +21,7 @@ printf 'keyhost (%s) stable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- %s  
     gzip -9n >"$documents/changelog.gz"
 # Stripping again would change the plugin's hash, and lock files would reject one of the release files.
 if readelf --section-headers "$tree/usr/bin/keyhost" | grep -qF .symtab; then
-    strip "$tree"/usr/bin/*
+    strip "$tree/usr/bin/keyhost" "$tree/usr/bin/keyhost-call"
 fi
 gzip -9nf "$tree"/usr/share/man/man1/*.1
 
@@ -30,14 +30,14 @@ if readelf --dynamic "$tree/usr/bin/keyhost" | grep -q NEEDED; then
     # A compiler from outside Debian may put its own libgcc_s first in the loader's path, and users
     # lack that one. So every program must load with Debian's libraries, and depend on their packages.
     multiarch=$(dpkg-architecture --query DEB_BUILD_MULTIARCH)
-    for program in keyhost keyhost-call terraform-provider-keyhost; do
+    for program in keyhost keyhost-call; do
         LD_LIBRARY_PATH=/lib/$multiarch LD_BIND_NOW=1 "$tree/usr/bin/$program" --help >/dev/null
     done
 
     # dpkg-shlibdeps wants to see a source package.
     mkdir "$tree/debian"
     printf 'Source: keyhost\n\nPackage: keyhost\nArchitecture: any\n' >"$tree/debian/control"
-    depends=$(cd "$tree" && dpkg-shlibdeps "-l/lib/$multiarch" -O usr/bin/*)
+    depends=$(cd "$tree" && dpkg-shlibdeps "-l/lib/$multiarch" -O usr/bin/keyhost usr/bin/keyhost-call)
     rm -r "$tree/debian"
 fi
 

@@ -5,7 +5,7 @@ import subprocess
 from collections import defaultdict
 from pathlib import Path
 
-PROGRAMS = ("keyhost-cli", "terraform-provider-keyhost")
+PROGRAMS = ("keyhost-cli",)
 
 metadata = json.loads(subprocess.check_output(["cargo", "metadata", "--locked", "--format-version", "1"]))
 packages = {package["id"]: package for package in metadata["packages"]}

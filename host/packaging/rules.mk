@@ -3,13 +3,10 @@
 PREFIX = /usr/local
 # PROFILE=dev shares its build with the tests.
 PROFILE = release
-# Whether to build and install terraform-provider-keyhost.
-PLUGIN = yes
-ifeq ($(filter yes no,$(PLUGIN)),)
-$(error PLUGIN must be yes or no)
-endif
 # A target triple to build for with Zig. The programs must be able to run on this machine.
 CROSS =
+# The oldest glibc that runs a program which is built with Zig.
+export GLIBC = 2.28
 BUILT = $(CURDIR)/target/$(CROSS)/$(patsubst dev,debug,$(PROFILE))
 VERSION := $(shell sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)
 ARCHIVE := keyhost-$(VERSION)-$(shell uname -s)-$(shell uname -m)
@@ -23,8 +20,8 @@ PLATFORM := $(shell uname -s | tr A-Z a-z)_$(subst x86_64,amd64,$(subst aarch64,
 PLUGIN_LINK = share/terraform/plugins/keyhost.local/keyhost/keyhost/$(VERSION)/$(PLATFORM)/terraform-provider-keyhost
 # Not in PATH by default, where it would replace tofu for every user.
 SHIM = lib/keyhost/shim/tofu
-PLUGIN_FILES = bin/terraform-provider-keyhost $(PLUGIN_LINK) share/man/man1/terraform-provider-keyhost.1
-KEYHOST_FILES = bin/keyhost bin/keyhost-call $(SHIM) share/man/man1/keyhost.1 \
+KEYHOST_FILES = bin/keyhost bin/keyhost-call bin/terraform-provider-keyhost $(SHIM) $(PLUGIN_LINK) \
+	share/man/man1/keyhost.1 share/man/man1/terraform-provider-keyhost.1 \
 	share/bash-completion/completions/keyhost share/zsh/site-functions/_keyhost \
 	share/fish/vendor_completions.d/keyhost.fish
 # Messages name pages such as docs/upgrading.md, and `keyhost --help` says that they are in this directory.
@@ -32,17 +29,19 @@ MANUAL_DIRECTORY = share/doc/keyhost
 MANUAL = README.md CHANGELOG.md docs
 MANUAL_FILES = $(addprefix $(MANUAL_DIRECTORY)/,$(MANUAL))
 
-.PHONY: programs install uninstall dist archive deb notices sbom packed picture packaging-tools
-.PHONY: check-deb check-picture check-install check-author-install check-dist check-macos check-arm
+.PHONY: programs install uninstall dist dist-static archive deb notices sbom packed picture packaging-tools
+.PHONY: check-deb check-picture check-install check-author-install check-dist check-dist-static check-macos check-arm
 
 programs: setup $(if $(CROSS),packaging-tools)
-	$(if $(CROSS),$(CROSS_CARGO) $(CROSS),$(CARGO)) build --profile $(PROFILE) --locked --workspace \
-		$(if $(filter no,$(PLUGIN)),--bin keyhost --bin keyhost-call,--bins)
+	$(if $(CROSS),$(CROSS_CARGO) $(CROSS),$(CARGO)) build --profile $(PROFILE) --locked --workspace --bins
 
 install: programs
 	umask 022 && mkdir -p "$(DESTDIR)$(PREFIX)" && cd "$(DESTDIR)$(PREFIX)" && mkdir -p $(dir $(KEYHOST_FILES)) && \
 		install "$(BUILT)/keyhost" "$(BUILT)/keyhost-call" bin && \
 		ln -sf ../../../bin/keyhost $(SHIM) && \
+		ln -sf keyhost bin/terraform-provider-keyhost && \
+		ln -sf ../../../../../../../../bin/keyhost $(PLUGIN_LINK) && \
+		install -m 644 "$(CURDIR)/host/packaging/terraform-provider-keyhost.1" share/man/man1 && \
 		bin/keyhost man > share/man/man1/keyhost.1 && \
 		bin/keyhost completions bash > share/bash-completion/completions/keyhost && \
 		bin/keyhost completions zsh > share/zsh/site-functions/_keyhost && \
@@ -50,15 +49,9 @@ install: programs
 	@# An earlier release may have installed pages that this one lacks.
 	umask 022 && cd "$(DESTDIR)$(PREFIX)" && mkdir -p $(MANUAL_DIRECTORY) && rm -rf $(MANUAL_FILES) && \
 		cp -R $(foreach name,$(MANUAL),"$(CURDIR)/$(name)") $(MANUAL_DIRECTORY) && chmod -R a+rX $(MANUAL_FILES)
-ifeq ($(PLUGIN),yes)
-	umask 022 && cd "$(DESTDIR)$(PREFIX)" && mkdir -p $(dir $(PLUGIN_FILES)) && \
-		install "$(BUILT)/terraform-provider-keyhost" bin && \
-		install -m 644 "$(CURDIR)/host/packaging/terraform-provider-keyhost.1" share/man/man1 && \
-		ln -sf ../../../../../../../../bin/terraform-provider-keyhost $(PLUGIN_LINK)
-endif
 
 uninstall:
-	cd "$(DESTDIR)$(PREFIX)" && rm -f $(KEYHOST_FILES) $(PLUGIN_FILES) && rm -rf $(MANUAL_FILES)
+	cd "$(DESTDIR)$(PREFIX)" && rm -f $(KEYHOST_FILES) && rm -rf $(MANUAL_FILES)
 
 packaging-tools:
 	@cmp -s host/packaging/requirements.txt "$(PACKAGING)/requirements.txt" || { python3 -m venv --clear "$(PACKAGING)" && \
@@ -68,16 +61,21 @@ packaging-tools:
 # The release files for this machine's system and processor.
 dist: PROFILE = dist
 dist: packaging-tools
-	$(MAKE) PROFILE=$(PROFILE) archive $(if $(IS_LINUX),CROSS=$(shell uname -m)-unknown-linux-musl $(if $(shell command -v dpkg-deb 2>/dev/null),deb))
+	$(MAKE) PROFILE=$(PROFILE) archive $(if $(IS_LINUX),CROSS=$(shell uname -m)-unknown-linux-gnu $(if $(shell command -v dpkg-deb 2>/dev/null),deb))
 	PATH="$(CURDIR)/target/archive/$(ARCHIVE)/bin:$$PATH" bash host/packaging/demo.sh > /dev/null
 	PATH="$(PACKAGING)/bin:$$PATH" sh host/packaging/wheel.sh target/archive/$(ARCHIVE) $(VERSION) "$(FILES)"
 	cd "$(FILES)" && $(if $(IS_LINUX),sha256sum,shasum --algorithm 256) *keyhost[-_]$(VERSION)[-_.]* > SHA256SUMS && cat SHA256SUMS
 
-# A static program also contains the C library and the unwinder.
+# An extra archive for systems without glibc. Run this before `dist`, whose checksums then cover it.
+dist-static:
+	$(MAKE) PROFILE=dist CROSS=$(shell uname -m)-unknown-linux-musl ARCHIVE=$(ARCHIVE)-static archive
+
+# Zig links its own unwinder into a program, and a static program also contains the C library.
+ZIG_LIBRARIES = "$(PACKAGING)"/lib/*/site-packages/ziglang/lib
 notices: $(if $(CROSS),packaging-tools)
 	mkdir -p target && python3 host/packaging/notices.py > target/NOTICES
-	$(if $(filter %-musl,$(CROSS)),cat "$(PACKAGING)"/lib/*/site-packages/ziglang/lib/libc/musl/COPYRIGHT \
-		"$(PACKAGING)"/lib/*/site-packages/ziglang/lib/libunwind/LICENSE.TXT >> target/NOTICES)
+	$(if $(CROSS),cat $(ZIG_LIBRARIES)/libunwind/LICENSE.TXT >> target/NOTICES)
+	$(if $(filter %-musl,$(CROSS)),cat $(ZIG_LIBRARIES)/libc/musl/COPYRIGHT >> target/NOTICES)
 
 archive: notices
 	rm -rf target/archive
@@ -95,7 +93,6 @@ sbom:
 	command -v cargo-cyclonedx >/dev/null || $(CARGO) install --locked cargo-cyclonedx@0.5.10
 	$(CARGO) cyclonedx --format json --spec-version 1.5 --target all --describe binaries
 	mkdir -p "$(FILES)" && mv host/cli/keyhost_bin.cdx.json "$(FILES)/keyhost-$(VERSION).cdx.json"
-	mv host/terraform/terraform-provider-keyhost_bin.cdx.json "$(FILES)/terraform-provider-keyhost-$(VERSION).cdx.json"
 	rm -f host/*/*.cdx.json host/terraform/plugin/*.cdx.json host/tofu/errors/*.cdx.json
 
 packed: setup
@@ -125,10 +122,16 @@ check-author-install: tools rust-guests
 	$(TEMPORARY_ROOT) && $(SHARE_BUILD_DIR) $(CARGO) install --locked --debug --path host/cli --no-default-features --features compiler \
 		--root "$$root/usr" --target-dir "$$root/target" && $(WITH_INSTALLED) host/packaging/tests/author.md
 
+CHECK_FILES = GUESTS="$(CURDIR)/$(GUESTS)" FILES="$(FILES)" VERSION=$(VERSION) $(PRYSK)
+
 # Tests the files that `make dist` wrote.
 check-dist: guests
 	"$(TOOLS)/bin/pip" install --quiet --disable-pip-version-check --requirement host/packaging/tests/requirements.txt
-	GUESTS="$(CURDIR)/$(GUESTS)" FILES="$(FILES)" VERSION=$(VERSION) $(PRYSK) host/packaging/tests/dist.md
+	$(CHECK_FILES) host/packaging/tests/dist.md
+
+# Tests the file that `make dist-static` wrote.
+check-dist-static: guests
+	$(CHECK_FILES) host/packaging/tests/static.md
 
 check-macos: setup packaging-tools
 	$(CROSS_CARGO) aarch64-apple-darwin clippy --locked --workspace --all-targets -- -D warnings

@@ -12,11 +12,10 @@ umask 022
 
 machine=$(uname -m)
 case $(uname -s)-$machine in
-# The programs are static, so they run with either C library.
-Linux-*) platforms="manylinux_2_17_$machine musllinux_1_1_$machine" ;;
+Linux-*) platform=manylinux_$(echo "${GLIBC:?}" | tr . _)_$machine ;;
 # Rust's default deployment targets.
-Darwin-arm64) platforms=macosx_11_0_arm64 ;;
-Darwin-x86_64) platforms=macosx_10_12_x86_64 ;;
+Darwin-arm64) platform=macosx_11_0_arm64 ;;
+Darwin-x86_64) platform=macosx_10_12_x86_64 ;;
 *) echo "error: wheels can be built only on Linux and macOS" >&2 && exit 1 ;;
 esac
 
@@ -25,7 +24,8 @@ trap 'rm -rf "$work"' EXIT
 data=$work/keyhost-$version.data
 info=$work/keyhost-$version.dist-info
 mkdir -p "$data/data/share" "$info/licenses"
-cp -R "$tree/bin" "$data/scripts"
+# A wheel cannot hold a link, so the plugin is a copy of keyhost.
+cp -RL "$tree/bin" "$data/scripts"
 cp -R "$tree/share/man" "$tree/share/doc" "$data/data/share"
 cp "$tree"/LICENSE-* "$tree/NOTICES" "$info/licenses"
 
@@ -39,8 +39,5 @@ $(for file in "$info"/licenses/*; do echo "License-File: ${file##*/}"; done)
 Description-Content-Type: text/markdown
 
 END
-{
-    printf 'Wheel-Version: 1.0\nGenerator: keyhost\nRoot-Is-Purelib: false\n'
-    for platform in $platforms; do echo "Tag: py3-none-$platform"; done
-} >"$info/WHEEL"
+printf 'Wheel-Version: 1.0\nGenerator: keyhost\nRoot-Is-Purelib: false\nTag: py3-none-%s\n' "$platform" >"$info/WHEEL"
 wheel pack --dest-dir "$output" "$work"

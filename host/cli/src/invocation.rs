@@ -1,4 +1,5 @@
-//! How the program was called: by its own name, as a credentials helper, or as `tofu`.
+//! How the program was called: by its own name, as a credentials helper, as the provider plugin, or
+//! as `tofu`.
 
 use std::ffi::OsString;
 use std::mem;
@@ -14,6 +15,9 @@ use crate::error::UsageError;
 /// a version suffix.
 pub(crate) const HELPER_PROGRAM: &str = "terraform-credentials-keyhost";
 
+/// The file name under which `tofu` and Terraform look for the provider plugin, with the same suffix.
+const PLUGIN_PROGRAM: &str = "terraform-provider-keyhost";
+
 /// The verbs of the credentials helper protocol.
 const VERBS: [&str; 3] = ["get", "store", "forget"];
 
@@ -23,6 +27,8 @@ pub(crate) enum Invocation {
     Program(Vec<OsString>),
     /// As a credentials helper, by the name that clients look for.
     Helper(Result<Vec<OsString>, UsageError>),
+    /// As the provider plugin, by the name that clients look for.
+    Plugin(Vec<OsString>),
     /// Through a link that is named like `tofu`.
     Shim(Vec<OsString>),
 }
@@ -37,14 +43,22 @@ impl Invocation {
             .and_then(|name| name.to_str())
             .unwrap_or_default();
 
-        match name.strip_prefix(HELPER_PROGRAM) {
-            Some(version) if version.is_empty() || version.starts_with("_v") => {
-                Self::Helper(helper_arguments(arguments).map(normalize_options))
-            }
-            _ if is_named_tofu(name.as_ref()) => Self::Shim(arguments),
-            _ => Self::Program(normalize_options(arguments)),
+        if is_named(name, HELPER_PROGRAM) {
+            Self::Helper(helper_arguments(arguments).map(normalize_options))
+        } else if is_named(name, PLUGIN_PROGRAM) {
+            Self::Plugin(arguments)
+        } else if is_named_tofu(name.as_ref()) {
+            Self::Shim(arguments)
+        } else {
+            Self::Program(normalize_options(arguments))
         }
     }
+}
+
+/// Whether the file `name` is that of `program`, with or without a version suffix.
+fn is_named(name: &str, program: &str) -> bool {
+    name.strip_prefix(program)
+        .is_some_and(|version| version.is_empty() || version.starts_with("_v"))
 }
 
 /// Whether a command line that does not parse is meant as `keyhost exec`. The parser stops at a
@@ -104,6 +118,7 @@ mod tests {
     fn var_options_are_normalized_only_before_the_separator() {
         let normalize = |line: &str| match Invocation::of(line.split(' ').map(Into::into)) {
             Invocation::Program(arguments)
+            | Invocation::Plugin(arguments)
             | Invocation::Shim(arguments)
             | Invocation::Helper(Ok(arguments)) => arguments.join(" ".as_ref()),
             Invocation::Helper(Err(error)) => panic!("{error}"),

@@ -34,6 +34,8 @@ use clap::error::ContextValue;
 use clap::{CommandFactory, Parser};
 use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text;
+#[cfg(feature = "plugin")]
+use keyhost_terraform::main as as_plugin;
 
 keyhost_secrets::detect_closed_output!();
 
@@ -48,6 +50,7 @@ fn main() -> ExitCode {
     // Catch SIGXFSZ, so that exceeding the file size limit fails the write instead of killing the
     // process.
     let _ = signal_hook::flag::register(signal_hook::consts::SIGXFSZ, Arc::default());
+    signals::keep_exit_statuses();
 
     clap_complete::CompleteEnv::with_factory(cli::Cli::command)
         .var(cli::COMPLETION_VARIABLE)
@@ -126,6 +129,16 @@ fn without_key(error: &clap::Error) -> anyhow::Error {
         help = "pass the path of a file instead, or see --help"
     );
     error::UsageError::new(message).into()
+}
+
+#[cfg(not(feature = "plugin"))]
+fn as_plugin(_arguments: &[std::ffi::OsString]) -> ExitCode {
+    let message = message!(
+        "this build of keyhost has no provider plugin",
+        help = "build it with the Cargo feature `plugin`"
+    );
+    stderr::error(&anyhow::Error::msg(message));
+    ExitCode::FAILURE
 }
 
 /// Runs as a credentials helper.

@@ -26,7 +26,7 @@ from context import MB, REPOSITORY, Context
 from measure import Command
 from report import machine, processor, with_sections
 
-PROGRAMS = ["keyhost", "keyhost-call", "terraform-provider-keyhost"]
+PROGRAMS = ["keyhost", "keyhost-call"]
 TOOLS = ["age", "age-keygen", "argon2", "bao", "go", "openssl", "ssh-keygen", "terragrunt", "tofu"]
 SECTIONS = [
     "overhead",

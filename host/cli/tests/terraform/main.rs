@@ -1,5 +1,5 @@
-//! Tests the credentials helper with a real `tofu` or `terraform` and a local private module
-//! registry. No traffic leaves the machine.
+//! Tests the credentials helper and the provider plugin with a real `tofu` or `terraform`. The
+//! private module registry is local, so no traffic leaves the machine.
 
 #![allow(missing_docs)]
 
@@ -10,5 +10,6 @@ mod listener;
 mod login;
 mod modules;
 mod objects;
+mod plugin;
 mod proxy;
 mod registry;

@@ -2,12 +2,13 @@
 
 use std::fs;
 use std::ops::Deref;
-use std::path::Path;
+use std::os::unix::fs::symlink;
 
 use keyhost_storage::{EmbeddedStorage, Storage};
 use keyhost_test_support::{Client, Run, eventually, run};
 
-const PLUGIN: &str = env!("CARGO_BIN_EXE_terraform-provider-keyhost");
+pub(crate) const KEYHOST: &str = env!("CARGO_BIN_EXE_keyhost");
+pub(crate) const PLUGIN: &str = "terraform-provider-keyhost";
 
 pub(crate) const KEY: &str = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
 
@@ -43,6 +44,7 @@ impl Fixture {
         );
         client.write("keyhost.hcl", &text);
         client.write_module(".", configuration);
+        symlink(KEYHOST, client.work().join(PLUGIN)).expect("link");
         let printed = client.plugin("dev-overrides");
         let (settings, module) = printed.split_once("# Into the module:").expect("two parts");
         assert_eq!(module.trim(), HEAD.trim());
@@ -66,14 +68,14 @@ impl Fixture {
 
     /// The output of one of the plugin's own commands.
     pub(crate) fn plugin(&self, command: &str) -> String {
-        run(self.command(PLUGIN).arg(command), b"")
+        run(self.command(self.work().join(PLUGIN)).arg(command), b"")
             .expect_success()
             .stdout
     }
 
-    /// Runs the client under `keyhost exec`, which is built beside the plugin.
+    /// Runs the client under `keyhost exec`.
     pub(crate) fn exec(&self, arguments: &[&str]) -> Run {
-        let mut command = self.command(Path::new(PLUGIN).with_file_name("keyhost"));
+        let mut command = self.command(KEYHOST);
         command.args(["exec", "--"]).arg(self.program());
         run(command.args(arguments), b"")
     }

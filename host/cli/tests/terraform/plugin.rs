@@ -1,11 +1,10 @@
 //! keyhost's ephemeral resources under `tofu` or `terraform`.
 
-#![allow(missing_docs)]
-
 mod fixture;
 
 use std::fs;
 use std::io;
+use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -14,7 +13,7 @@ use keyhost_storage::Storage;
 use keyhost_test_support::{built_guest, component, guest};
 use rustix::process::Signal;
 
-use fixture::{Fixture, KEY};
+use fixture::{Fixture, KEY, KEYHOST, PLUGIN};
 
 /// A session that a provisioner uses until the file `token` is removed.
 const SESSION: &str = r#"
@@ -316,7 +315,8 @@ fn the_docs_command_lists_every_resource_type() {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn the_plugin_leaves_no_core_file() {
-    let mut child = Command::new(env!("CARGO_BIN_EXE_terraform-provider-keyhost"))
+    let mut child = Command::new(KEYHOST)
+        .arg0(PLUGIN)
         .arg("--help")
         .stdout(Stdio::piped())
         .spawn()

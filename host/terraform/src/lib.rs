@@ -1,16 +1,20 @@
 //! The Terraform plugin: ephemeral resources backed by keyhost's components.
 //! <https://developer.hashicorp.com/terraform/plugin/terraform-plugin-protocol>
+//!
+//! **This crate is internal to keyhost**, which calls [`main`] when it is started under the
+//! plugin's name. Its API changes freely.
 
 mod key;
 mod reference;
 mod resources;
 mod schema;
 
-use std::env;
+use std::ffi::{OsStr, OsString};
 use std::io::{self, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
+use std::{env, fs};
 
 use keyhost_config::inputs::Inputs;
 use keyhost_config::template::quote_literal;
@@ -31,15 +35,13 @@ Terraform starts this plugin. It also has these commands:
   terraform-provider-keyhost dev-overrides   print settings to use the plugin without `tofu init`
   terraform-provider-keyhost docs            print the reference for each resource type";
 
-keyhost_secrets::detect_closed_output!();
-
-fn main() -> ExitCode {
-    keyhost_secrets::process::harden();
-
+/// Serves the client that started this process, or else runs the command in `arguments`, which begin
+/// with the program's name.
+pub fn main(arguments: &[OsString]) -> ExitCode {
     let result = if is_plugin_start() {
         run_plugin()
     } else {
-        run_command(env::args().nth(1).as_deref())
+        run_command(arguments)
     };
 
     match result {
@@ -66,9 +68,10 @@ fn run_plugin() -> Result<(), String> {
     serve(Arc::new(Provider::new(config)), options).map_err(|error| error.to_string())
 }
 
-fn run_command(command: Option<&str>) -> Result<(), String> {
+fn run_command(arguments: &[OsString]) -> Result<(), String> {
+    let command = arguments.get(1).and_then(|command| command.to_str());
     let text = match command {
-        Some("dev-overrides") => dev_overrides().map_err(|error| error.to_string())?,
+        Some("dev-overrides") => dev_overrides(&arguments[0]).map_err(|error| error.to_string())?,
         Some("docs") => Provider::new(config()).reference().map_err(|errors| {
             let errors: Vec<_> = errors.iter().map(ToString::to_string).collect();
             errors.join("\n")
@@ -127,10 +130,12 @@ fn log_line(text: &str) {
 /// Returns snippets for Terraform's CLI configuration and for a module.
 ///
 /// # Errors
-/// If this program's path cannot be determined, or its directory contains a `$`.
-fn dev_overrides() -> io::Result<String> {
-    let program = env::current_exe()?.canonicalize()?;
-    let directory = program.parent().unwrap_or(&program).display().to_string();
+/// If no program is found under the name `started_as`, or its directory contains a `$`.
+fn dev_overrides(started_as: &OsStr) -> io::Result<String> {
+    // The plugin is usually a link, and the directory of its target need not have one.
+    let program = which::which(started_as).map_err(io::Error::other)?;
+    let directory = fs::canonicalize(program.parent().unwrap_or(&program))?;
+    let directory = directory.display().to_string();
     if directory.contains('$') {
         let problem = message!(
             "contains a $, which Terraform expands as a variable",
