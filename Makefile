@@ -102,7 +102,7 @@ without-compiler: setup
 # Many tests wait for I/O, so run more of them than there are cores.
 export RUST_TEST_THREADS ?= 4
 
-# SKIPS=deny makes a skipped test a failure.
+# SKIPS=deny makes a skipped test a failure, unless it needs a newer tofu.
 SKIPS = allow
 # More options of run_tests.py, such as --record.
 RUN_OPTIONS =

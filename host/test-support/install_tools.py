@@ -236,7 +236,7 @@ def from_substitute(name: str, tool: Tool, directory: Path) -> Path | None:
     prefix = directory / f"{name}-{substitute.version}"
     program = find_executable(name, substitute, prefix) or from_conda(name, substitute, prefix)
     if program:
-        print(f"note: the tests use {name} {substitute.version}, because {tool.version} is unavailable", file=sys.stderr)
+        print(f"note: the tests use {name} {tool.substitute}, because {tool.version} is unavailable", file=sys.stderr)
     return program
 
 

@@ -16,5 +16,11 @@ export CARGO_BUILD_BUILD_DIR="${CARGO_BUILD_BUILD_DIR:-$PWD/guest-providers/targ
 unset CARGO_TARGET_DIR RUSTC_WORKSPACE_WRAPPER
 # A pipe to a filter would hide the exit status of a command, so transcripts send its output here.
 export OUT="$settings/output"
+# prysk shows no output of a skipped transcript, so `needs_tofu` leaves its reason here.
+export SKIPS_LOG="$settings/skips"
+: >"$SKIPS_LOG"
 umask 022
 prysk --shell "$(cd "$(dirname "$0")" && pwd)/transcript-shell.sh" --indent 4 "$@"
+status=$?
+cat "$SKIPS_LOG"
+exit $status

@@ -51,8 +51,13 @@ class Result(NamedTuple):
     cpu_seconds: float
 
     def skips(self) -> list[str]:
-        """The lines in which a Rust test or prysk reports a skip."""
-        return re.findall(r"^(?:SKIPPED: |# Ran \d+ tests, [1-9]\d* skipped).*", self.output, re.MULTILINE)
+        """The lines in which a test reports a skip. prysk's summary stands in for a missing reason."""
+        reasons = re.findall(r"^SKIPPED: .*", self.output, re.MULTILINE)
+        return reasons or re.findall(r"^# Ran \d+ tests, [1-9]\d* skipped.*", self.output, re.MULTILINE)
+
+    def avoidable_skips(self) -> list[str]:
+        """A machine that cannot download the current tofu has no way to run the tests that need it."""
+        return [line for line in self.skips() if " needs OpenTofu " not in line]
 
     def totals(self) -> Counter[str]:
         """Counts each Rust test, and any other job as one test."""
@@ -251,7 +256,7 @@ def main() -> int:
             results[job.name] = result
             if result.status:
                 errors.append(f"error: {job.name} failed")
-            elif result.skips() and arguments.skips == "deny":
+            elif result.avoidable_skips() and arguments.skips == "deny":
                 errors.append(f"error: {job.name} skipped a test")
     except KeyboardInterrupt:
         return 130

@@ -34,6 +34,16 @@ inside() { (cd "$1" && "${@:2}"); }
 # install_tools.py names.
 with_older() { PATH=$TOOLS/older:$PATH "$@"; }
 
+# needs_tofu VERSION: skips the whole transcript if `tofu` is older, and says why.
+needs_tofu() {
+    local found
+    found=$(tofu version | sed -n '1s/^OpenTofu v//p')
+    if ! printf '%s\n' "$1" "${found:?}" | sort --version-sort --check=quiet; then
+        echo "SKIPPED: $TESTFILE needs OpenTofu $1, and this is $found" >>"$SKIPS_LOG"
+        exit 80
+    fi
+}
+
 # new_module [DIRECTORY]: writes a module that needs no provider download. Its output `secret`
 # is "swordfish"; `-var secret=...` changes the state.
 new_module() {
