@@ -95,9 +95,10 @@ demo: without-compiler
 
 # The bundled components are precompiled, so this much smaller build can run them and their copies.
 # `--workspace` gives most dependencies the features that they have in the tests, which then reuse them.
+# The demo makes too few calls to repay the time that optimizing the sandbox takes.
 without-compiler: setup
 	$(SHARE_BUILD_DIR) RUSTC_WORKSPACE_WRAPPER= $(CARGO) build --locked --workspace --bins --no-default-features \
-		--target-dir target/without-compiler
+		--target-dir target/without-compiler $(foreach crate,keyhost-sandbox wasmtime,--config profile.dev.package.$(crate).opt-level=0)
 
 # Many tests wait for I/O, so run more of them than there are cores.
 export RUST_TEST_THREADS ?= 4
