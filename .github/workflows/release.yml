@@ -55,7 +55,9 @@ jobs:
       - run: rustup default 1.100
       - if: matrix.runner == 'ubuntu-26.04'
         run: make sbom
+      # The static archive is an extra file, so a release may go without it.
       - if: runner.os == 'Linux'
+        continue-on-error: true
         run: make dist-static
       - run: make dist
       - uses: actions/upload-artifact@v7

@@ -1,13 +1,16 @@
 #!/bin/sh
 # Makes a Debian package of an installed tree.
 #
-# Usage: deb.sh TREE VERSION OUTPUT_DIRECTORY NOTICES
+# Usage: deb.sh TREE VERSION OUTPUT_DIRECTORY NOTICES [GLIBC]
+#
+# GLIBC is the version that Zig built the programs for. Without it, they are for this system.
 set -eu
 
 tree=$1
 version=$2
 output=$3
 notices=$4
+glibc=${5:-}
 here=$(dirname "$0")
 architecture=$(dpkg --print-architecture)
 umask 022
@@ -25,8 +28,10 @@ if readelf --section-headers "$tree/usr/bin/keyhost" | grep -qF .symtab; then
 fi
 gzip -9nf "$tree"/usr/share/man/man1/*.1
 
-depends=
-if readelf --dynamic "$tree/usr/bin/keyhost" | grep -q NEEDED; then
+if [ -n "$glibc" ]; then
+    # dpkg-shlibdeps would ask for a later version, because Debian dates some old symbols later.
+    depends="libc6 (>= $glibc)"
+else
     # A compiler from outside Debian may put its own libgcc_s first in the loader's path, and users
     # lack that one. So every program must load with Debian's libraries, and depend on their packages.
     multiarch=$(dpkg-architecture --query DEB_BUILD_MULTIARCH)
@@ -46,6 +51,6 @@ fi
     echo "Version: $version"
     echo "Architecture: $architecture"
     echo "Installed-Size: $(du -sk "$tree/usr" | cut -f 1)"
-    [ -z "$depends" ] || echo "Depends: ${depends#shlibs:Depends=}"
+    echo "Depends: ${depends#shlibs:Depends=}"
 } >"$tree/DEBIAN/control"
 dpkg-deb --root-owner-group --build "$tree" "$output/keyhost_${version}_$architecture.deb"

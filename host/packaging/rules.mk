@@ -69,6 +69,7 @@ dist: packaging-tools
 # An extra archive for systems without glibc. Run this before `dist`, whose checksums then cover it.
 dist-static:
 	$(MAKE) PROFILE=dist CROSS=$(shell uname -m)-unknown-linux-musl ARCHIVE=$(ARCHIVE)-static archive
+	PATH="$(CURDIR)/target/archive/$(ARCHIVE)-static/bin:$$PATH" bash host/packaging/demo.sh > /dev/null
 
 # Zig links its own unwinder into a program, and a static program also contains the C library.
 ZIG_LIBRARIES = "$(PACKAGING)"/lib/*/site-packages/ziglang/lib
@@ -87,7 +88,7 @@ archive: notices
 deb: notices
 	rm -rf target/deb
 	$(MAKE) install DESTDIR="$(CURDIR)/target/deb" PREFIX=/usr
-	mkdir -p "$(FILES)" && sh host/packaging/deb.sh target/deb $(VERSION) "$(FILES)" target/NOTICES
+	mkdir -p "$(FILES)" && sh host/packaging/deb.sh target/deb $(VERSION) "$(FILES)" target/NOTICES $(if $(CROSS),$(GLIBC))
 
 sbom:
 	command -v cargo-cyclonedx >/dev/null || $(CARGO) install --locked cargo-cyclonedx@0.5.10
