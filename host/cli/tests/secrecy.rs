@@ -4,6 +4,10 @@
 //!
 //! `make secrecy` runs a million programs. Set `KEYHOST_PROGRAMS` to run another number.
 
+#![allow(
+    clippy::disallowed_methods,
+    reason = "the tests get keys as an embedder does"
+)]
 #![allow(missing_docs)]
 
 #[path = "secrecy/chains.rs"]

@@ -51,6 +51,10 @@ pub(crate) fn run(global: &Global, command: &Provide) -> Result<()> {
         return files::print(text);
     }
 
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "this command exists to show a key"
+    )]
     let output = providers.provide(&command.address, &purpose)?;
     let metadata = output
         .metadata

@@ -10,6 +10,7 @@ use keyhost::{Cache, Config, Error, Inputs, KeyProviders, NoLog, Secret};
 use keyhost_config::reference::Address;
 use keyhost_config::source::Source;
 use keyhost_config::syntax::Syntax;
+use keyhost_keys::permit::Permit;
 use keyhost_secrets::crypto::random;
 use keyhost_secrets::threads;
 use keyhost_test_support::{component, guest};
@@ -113,7 +114,9 @@ fn address(name: &str) -> Address {
 fn a_new_key_costs_one_wrap_and_one_unwrap() {
     with_providers(|providers, calls| {
         let good = address("good.it");
-        let mut outputs = threads::map(&[(); 4], 4, |()| providers.session_key(&good));
+        let mut outputs = threads::map(&[(); 4], 4, |()| {
+            Permit::grant(providers).session_key(&good)
+        });
         assert_eq!(calls(), ["wrap", "unwrap"]);
         let mut output = outputs.remove(3).expect("a key");
         output
@@ -181,7 +184,7 @@ fn an_encrypt_only_key_is_reported_and_refused_as_a_session_key() {
                     .is_err()
             );
             assert!(matches!(
-                providers.session_key(&address),
+                Permit::grant(providers).session_key(&address),
                 Err(Error::Unrecoverable(_))
             ));
         }

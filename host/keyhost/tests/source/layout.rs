@@ -47,6 +47,7 @@ fn each_module_of_the_tofu_crate_uses_only_those_before_it() {
         "status",
         "rekey",
         "team_commands",
+        "state_files",
         "doctor",
         "fuzzing",
     ];

@@ -7,6 +7,9 @@
 //! - The agent, which is asked for a key before any provider runs here. See [`Supplier`].
 //! - A [recovery](crate::recovery) identity, which replaces the providers for stored keys.
 //!
+//! An embedder gets a key for new data from [`KeyProviders::new_key`] or [`KeyProviders::provide`].
+//! keyhost's own commands need a [`Permit`](crate::permit::Permit) for one.
+//!
 //! Any other question about the blocks goes straight to the host.
 
 pub mod new_passphrase;
@@ -29,7 +32,7 @@ use keyhost_policy::log::{LogSink, NoLog};
 use keyhost_providers::cache::Cache as Memo;
 use keyhost_providers::costs::Differences;
 use keyhost_providers::metadata::{Purpose, StoredMetadata};
-use keyhost_providers::{Callbacks, DecryptionKey, Output, Providers};
+use keyhost_providers::{Callbacks, DecryptionKey, GeneratedKey, Output, Providers, SharedKey};
 use keyhost_sandbox::component::cache::Cache;
 use keyhost_secrets::message::{Explain, Message, command, message};
 use keyhost_secrets::threads::side_by_side;
@@ -39,10 +42,9 @@ use parking_lot::Mutex;
 use crate::agent::Client;
 use crate::error::{Error, Result};
 use crate::recovery::RecoveryIdentity;
-use supplier::{AgentFirst, ThisProcess};
+use supplier::{AgentFirst, Supplier, ThisProcess};
 
 pub use registry::Registry;
-pub use supplier::Supplier;
 
 /// The key providers of one configuration. Threads can share them.
 pub struct KeyProviders<'a> {
@@ -129,34 +131,41 @@ impl<'a> KeyProviders<'a> {
         Ok(self.supplier().new_key(address)?.verified()?)
     }
 
-    /// As [`KeyProviders::new_key`], but every call returns the same key.
+    /// A new key, and the key of existing data if `purpose` has its metadata. That one comes from
+    /// [`KeyProviders::decryption_key`].
+    ///
+    /// Unlike [`KeyProviders::new_key`], this also succeeds for a user who may encrypt and not
+    /// decrypt. [`KeyProviders::encrypt_only`] reports that case.
     ///
     /// # Errors
-    /// As for [`KeyProviders::new_key`].
-    pub fn session_key(&self, address: &Address) -> Result<Output> {
+    /// [`Error`] if either key is unavailable. If both are, the error is that of the existing data's key.
+    pub fn provide(&self, address: &Address, purpose: &Purpose) -> Result<Output> {
+        let new_key = || {
+            let (output, _) = self.supplier().new_key(address)?.even_if_encrypt_only();
+            Ok(output)
+        };
+        let Purpose::Decrypt(stored) = purpose else {
+            return new_key();
+        };
+
+        // The two keys are requested separately, so that stored metadata cannot influence the new one.
+        let (new, old) = side_by_side(new_key, || self.decryption_key(address, stored));
+        let old = old?;
+        let mut output = new?;
+
+        output.keys.decryption_key = Some(old.key);
+        Ok(output)
+    }
+
+    /// As [`KeyProviders::new_key`], but every call returns the same key.
+    pub(crate) fn session_key(&self, address: &Address) -> Result<Output> {
         self.cached_keys()
             .session_key(address, || self.new_key(address))
     }
 
-    /// A new key as from [`KeyProviders::new_key`], and the key of existing data if `purpose`
-    /// has its metadata. That one comes from [`KeyProviders::decryption_key`].
-    ///
-    /// # Errors
-    /// [`Error`] if either key is unavailable.
-    pub fn provide_recoverable(&self, address: &Address, purpose: &Purpose) -> Result<Output> {
-        self.with_decryption_key(address, purpose, || self.new_key(address))
-    }
-
-    /// As [`KeyProviders::provide_recoverable`], but also succeeds for a user who may encrypt and
-    /// not decrypt. [`KeyProviders::encrypt_only`] reports that case.
-    ///
-    /// # Errors
-    /// [`Error`] if either key is unavailable.
-    pub fn provide(&self, address: &Address, purpose: &Purpose) -> Result<Output> {
-        self.with_decryption_key(address, purpose, || {
-            let (output, _) = self.supplier().new_key(address)?.even_if_encrypt_only();
-            Ok(output)
-        })
+    /// A new key from [confirmed](KeyProviders::confirmed) secrets, which no other file gets.
+    pub(crate) fn file_key(&self, address: &Address) -> Result<GeneratedKey> {
+        self.confirmed(address, |address| self.supplier().new_key(address))
     }
 
     /// Why this user cannot recover a key that was generated for `address`, if that is the case.
@@ -307,27 +316,6 @@ impl<'a> KeyProviders<'a> {
         Ok(self.host.confirm_key_secrets()?)
     }
 
-    /// Runs `new_key` and, if `purpose` has stored metadata, adds the key of the existing data. The
-    /// two keys are requested separately, so that stored metadata cannot influence the new key.
-    /// If both fail, the error is that of the existing data's key.
-    fn with_decryption_key(
-        &self,
-        address: &Address,
-        purpose: &Purpose,
-        new_key: impl FnOnce() -> Result<Output> + Send,
-    ) -> Result<Output> {
-        let Purpose::Decrypt(stored) = purpose else {
-            return new_key();
-        };
-
-        let (new, old) = side_by_side(new_key, || self.decryption_key(address, stored));
-        let old = old?;
-        let mut output = new?;
-
-        output.keys.decryption_key = Some(old.key);
-        Ok(output)
-    }
-
     /// Changes a setting of the team keys. The host has a copy of those, so it gets a new one.
     fn with_teams(mut self, change: impl FnOnce(&mut TeamState)) -> Self {
         change(&mut self.teams);
@@ -351,12 +339,24 @@ impl<'a> Deref for KeyProviders<'a> {
 #[doc(hidden)]
 impl KeyProviders<'_> {
     /// Whoever runs the providers. Its keys do not come from the recovery identity.
-    pub fn supplier(&self) -> Box<dyn Supplier + '_> {
+    pub(crate) fn supplier(&self) -> Box<dyn Supplier + '_> {
         let local = ThisProcess(self);
         match &self.agent {
             Some(agent) => Box::new(AgentFirst { agent, local }),
             None => Box::new(local),
         }
+    }
+
+    /// The metadata of the key that [`Permit::session_key`](crate::permit::Permit::session_key) returns.
+    /// This creates that key, unless it exists.
+    pub fn new_metadata(&self, address: &Address) -> Result<StoredMetadata> {
+        Ok(self.session_key(address)?.metadata)
+    }
+
+    /// The key that the provider itself recovers, for a test of whether some data has the configured
+    /// key. A recovery identity would pass that test with any key.
+    pub fn configured_key(&self, address: &Address, stored: &StoredMetadata) -> Result<SharedKey> {
+        self.supplier().shared_decryption_key(address, stored)
     }
 
     /// The configuration's team keys.

@@ -23,6 +23,7 @@ pub mod method;
 pub mod migration;
 pub mod old_secrets;
 pub mod overridden;
+pub mod permit;
 pub mod recovery;
 pub mod state;
 pub mod storage;

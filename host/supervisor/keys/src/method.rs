@@ -99,9 +99,7 @@ pub(crate) fn new_key(source: Option<&KeySource>, providers: &KeyProviders<'_>) 
             metadata: StoredMetadata::new(),
         },
         Some(KeySource::Provider(address)) => {
-            let (output, recovery) = providers
-                .confirmed(address, |address| providers.supplier().new_key(address))?
-                .even_if_encrypt_only();
+            let (output, recovery) = providers.file_key(address)?.even_if_encrypt_only();
             let key = output.keys.encryption_key;
             NewKey {
                 decryption_key: match recovery {

@@ -29,6 +29,7 @@ use crate::key_provider::KeyProviders;
 use crate::method;
 use crate::method::NewKey;
 use crate::old_secrets::WITH_OLD;
+use crate::permit::{PermittedKey, PreparedKey};
 use drift::Drift;
 
 /// The prefix that marks a plaintext as a store's key. A store may use the same method as states,
@@ -82,11 +83,26 @@ pub struct Rotated {
 
 /// The details of a decrypted file that re-encryption reuses.
 #[derive(Default)]
-struct Source {
+pub struct Source {
     /// The serial and lineage, if the plaintext has been parsed as a state.
     identity: Option<Identity>,
     wrapping: Wrapping,
     metadata: StoredMetadata,
+}
+
+impl Source {
+    /// For an unencrypted file. [`Contents::with_identity`] returns the `identity` of a state.
+    pub fn unencrypted(identity: Option<Identity>) -> Self {
+        Self {
+            identity,
+            ..Self::default()
+        }
+    }
+
+    /// The metadata of each key provider.
+    pub fn metadata(&self) -> &StoredMetadata {
+        &self.metadata
+    }
 }
 
 /// Encrypts and decrypts states or plans with the methods of one target. Threads can share it.
@@ -124,25 +140,17 @@ impl<'a> StateEncryption<'a> {
 
     /// Encrypts a state or plan with a new key.
     pub fn seal(&self, plaintext: Secret, kind: Kind) -> Result<Sealed> {
-        self.seal_over(|| None, plaintext, kind, None)
+        let new_key = self.checked_key()?;
+        self.refuse_odd_passphrase()?;
+        self.seal_with_key(plaintext, kind, new_key, Source::default())
     }
 
     /// Decrypts a state or plan and re-encrypts it with a new key.
     pub fn rotate(&self, contents: Contents, kind: Kind) -> Result<Rotated> {
-        let open = || self.open_with_source(contents, kind, ParseExtent::Whole);
-        let (new_key, opened) = side_by_side(|| self.new_key(), open);
+        let open = || self.open_to_rotate(contents, kind);
+        let (new_key, opened) = side_by_side(|| self.checked_key(), open);
         let (opened, source) = opened?;
 
-        let opener = self
-            .target
-            .methods
-            .iter()
-            .find(|named| named.address == opened.method);
-        if opened.by_fallback
-            && let Some(provider) = opener.and_then(|named| named.method.key_provider())
-        {
-            self.providers.check_fallback_member(provider)?;
-        }
         if let Some(provider) = self.target.methods[0].method.key_provider() {
             self.providers
                 .teams()
@@ -320,22 +328,20 @@ impl<'a> StateEncryption<'a> {
         }
     }
 
-    /// Obtains the key with which the primary method encrypts one file.
-    fn new_key(&self) -> Result<NewKey> {
-        let NamedMethod { address, method } = &self.target.methods[0];
+    /// The key for one file of an embedder or the store. They have no module, so only those rules
+    /// apply that concern the configuration itself.
+    fn checked_key(&self) -> Result<NewKey> {
         if self.target.name != TargetName::Storage {
             self.providers.check_overridden_method()?;
         }
-        if let Some(provider) = method.key_provider()
+        if let Some(provider) = self.target.methods[0].method.key_provider()
             && let Some(refusal) = self.providers.teams().outdated_key_file(provider)
         {
             return Err(failure(refusal));
         }
 
-        method::new_key(method.keys(), self.providers).map_err(|cause| Error::NoKey {
-            method: address.clone(),
-            cause: Box::new(cause),
-        })
+        let PreparedKey(key) = self.prepare_key()?;
+        Ok(key)
     }
 
     fn seal_with_key(
@@ -432,29 +438,39 @@ impl<'a> StateEncryption<'a> {
         Drift::of(self.providers, address, &source.metadata)?.needs_rotation()
     }
 
-    /// Like [`StateEncryption::seal`], for a file that may exist. `read_replaced` returns its
-    /// contents, and is called only to see whether an odd passphrase is in use already. The state's
-    /// serial and lineage are already parsed by [`Contents::with_identity`].
-    pub fn seal_over(
+    /// Creates the key with which the primary method would encrypt one file.
+    pub fn prepare_key(&self) -> Result<PreparedKey> {
+        let NamedMethod { address, method } = &self.target.methods[0];
+        let key = method::new_key(method.keys(), self.providers).map_err(|cause| Error::NoKey {
+            method: address.clone(),
+            cause: Box::new(cause),
+        })?;
+        Ok(PreparedKey(key))
+    }
+
+    /// Like [`StateEncryption::open`], for a file that will then get the primary method's key.
+    pub fn open_to_rotate(&self, contents: Contents, kind: Kind) -> Result<(Opened, Source)> {
+        let (opened, source) = self.open_with_source(contents, kind, ParseExtent::Whole)?;
+
+        let methods = &self.target.methods;
+        let opener = methods.iter().find(|named| named.address == opened.method);
+        if opened.by_fallback
+            && let Some(provider) = opener.and_then(|named| named.method.key_provider())
+        {
+            self.providers.check_fallback_member(provider)?;
+        }
+        Ok((opened, source))
+    }
+
+    /// Like [`StateEncryption::seal`], for a write that has passed all the rules.
+    pub fn seal_permitted(
         &self,
-        read_replaced: impl FnOnce() -> Option<Contents>,
         plaintext: Secret,
         kind: Kind,
-        identity: Option<Identity>,
+        source: Source,
+        PermittedKey(key): PermittedKey,
     ) -> Result<Sealed> {
-        let source = Source {
-            identity,
-            ..Source::default()
-        };
-        let new_key = self.new_key()?;
-        if let Err(refusal) = self.refuse_odd_passphrase() {
-            let opened = read_replaced().and_then(|contents| self.open(contents, kind).ok());
-            let has_key = opened.is_some_and(|opened| !opened.by_fallback);
-            if !has_key || self.providers.has_recovery_identity() {
-                return Err(refusal);
-            }
-        }
-        self.seal_with_key(plaintext, kind, new_key, source)
+        self.seal_with_key(plaintext, kind, key, source)
     }
 
     /// Like [`StateEncryption::open`], for a caller that only hands the plaintext on. A state that

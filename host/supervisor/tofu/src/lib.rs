@@ -9,6 +9,7 @@ pub mod doctor;
 pub mod findings;
 pub mod fuzzing;
 pub mod inventory;
+pub mod state_files;
 pub mod team_commands;
 
 mod agent;
@@ -43,7 +44,6 @@ pub use inventory::root_modules::{find_modules, find_root_modules};
 pub use rekey::Rekeyed;
 pub use rekey::listing::take_rekeyed_lists;
 pub use request::committed::BlockRequest;
-pub use rules::key_check::own_command::check_state_file;
 pub use rules::unprotected::check_unprotected;
 pub use runner::module::Module;
 pub use runner::scratch::clean_up_before;
@@ -69,5 +69,4 @@ pub mod unit {
         find_config, find_state_config, has_nested_config, is_terragrunt_unit, nested_configs,
         refuse_unsearched_config, sign_of_named_config,
     };
-    pub use crate::state_resolution::state_paths::StatePaths;
 }

@@ -7,7 +7,8 @@
 //! A rekey must change only the key, and never lose the state. So it has these steps:
 //!
 //! 1. Determine the [`Goal`]: the encryption that the state must get.
-//! 2. Take a [snapshot], which fails if `tofu` would drop a field, and check the new key with it.
+//! 2. Take a [snapshot], which fails if `tofu` would drop a field, and submit the write to the
+//!    [rules](crate::rules), which release the new key.
 //! 3. Have `tofu` write: to a [`LocalCopy`] of a file, or to a remote state with a [`SpareCopy`].
 //! 4. Read the result back. Only then is the file replaced, or the spare copy deleted.
 //! 5. Re-encrypt the state's [backups].
@@ -29,20 +30,19 @@ mod locked_state;
 mod old_state;
 mod snapshot;
 mod spare_copy;
-mod uncommitted;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use keyhost_config::method::Method;
+use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_keys::decision::Key;
 use keyhost_keys::error::rekey::{unconfirmed_write, unreadable_copy};
 use keyhost_keys::error::{Error, RekeyError, Result, TofuError, failure};
 use keyhost_keys::key_provider::KeyProviders;
 use keyhost_keys::migration::{Migration, OtherMethod};
-use keyhost_keys::state::drift::access_changes;
 use keyhost_providers::context::context_changes;
 use keyhost_providers::metadata::StoredMetadata;
 use keyhost_providers::output::Output;
@@ -51,7 +51,6 @@ use keyhost_secrets::message::Message;
 use keyhost_secrets::terminal;
 use keyhost_team::Team;
 use keyhost_team::readers::Readers;
-use keyhost_team::readers::confirm_readers;
 use keyhost_team::versions::{MemberVersion, member_versions};
 
 use super::agent::Session;
@@ -59,9 +58,8 @@ use super::agent::watch::Watch;
 use super::encryption::{Access, Encryption};
 use super::request::decrypt::Decrypted;
 use super::request::direct_read::DirectRead;
-use super::rules::key_check::own_command::{RekeyMode, check_rekey};
-use super::rules::key_check::proof::Proof;
-use super::rules::module_block::check_own_block;
+use super::rules::write::{Destination, New, Old, OldKey, RekeyMode, RekeyedState, Write};
+use super::rules::{self, admit};
 use super::runner::first_keys::{FirstKeys, KeyDescription};
 use super::runner::lock_wait::LockWait;
 use super::runner::messages::NO_MATCH;
@@ -72,7 +70,6 @@ use local_copy::LocalCopy;
 use locked_state::LockedState;
 use snapshot::{Snapshot, take_snapshot};
 use spare_copy::SpareCopy;
-use uncommitted::require_saved_generation;
 
 /// A rewrite is repeated because an apply can replace the state before it is verified.
 const ATTEMPTS: usize = 3;
@@ -141,6 +138,27 @@ impl Before {
             copy: None,
         }
     }
+
+    fn as_old(&self) -> Old<'_> {
+        if self.is_unencrypted {
+            return Old::Unencrypted;
+        }
+
+        let key = if self.has_own_key {
+            OldKey::Configured
+        } else {
+            OldKey::Other
+        };
+        let metadata = &self.metadata;
+        Old::Encrypted { metadata, key }
+    }
+}
+
+/// A rewrite that the rules have allowed.
+struct Admitted {
+    before: Before,
+    /// The key of a [`Goal::Key`].
+    key: Option<Output>,
 }
 
 /// A goal, and the configuration that it came from. The agent refuses the write if that
@@ -152,8 +170,8 @@ struct Intent {
 
 /// The encryption that the rewritten state must have.
 enum Goal {
-    /// Encryption with this key of keyhost.
-    Key(Output),
+    /// Encryption with the new key of this provider, which has this metadata.
+    Key(Address, StoredMetadata),
     /// No encryption, or a method whose key does not come from keyhost.
     Other(OtherMethod),
 }
@@ -161,20 +179,29 @@ enum Goal {
 impl Goal {
     fn metadata(&self) -> StoredMetadata {
         match self {
-            Self::Key(key) => key.metadata.clone(),
+            Self::Key(_, metadata) => metadata.clone(),
             Self::Other(_) => StoredMetadata::new(),
+        }
+    }
+
+    fn as_new(&self) -> New {
+        match self {
+            Self::Key(address, _) => New::Key(address.clone()),
+            Self::Other(OtherMethod::OpenTofu) => New::Exported,
+            Self::Other(OtherMethod::Unencrypted) => New::Plaintext,
+            Self::Other(_) => New::OtherMethod,
         }
     }
 
     fn team(&self, providers: &KeyProviders<'_>) -> Result<Option<Arc<Team>>> {
         match (self, providers.usual_decision(&TargetName::State)?.team) {
-            (Self::Key(_), Some(address)) => Ok(Some(providers.teams().load(&address)?)),
+            (Self::Key(..), Some(address)) => Ok(Some(providers.teams().load(&address)?)),
             _ => Ok(None),
         }
     }
 }
 
-enum Write {
+enum WriteOutcome {
     Done,
     NoState,
     /// The agent did not let `tofu` read the state, so nothing was written.
@@ -252,11 +279,18 @@ impl Module<'_> {
             return Ok(None);
         };
 
-        let goal = self.goal(&self.unit(workspace)?)?;
+        let unit = self.unit(workspace)?;
+        let goal = self.goal(&unit)?;
         if direct.is_none() {
             self.require_encryption(workspace, &goal)?;
         }
-        self.check_key(workspace, &goal, &before, RekeyMode::Preview)?;
+        self.with_write(
+            &unit,
+            before.as_old(),
+            goal.as_new(),
+            RekeyMode::Preview,
+            rules::check,
+        )?;
         self.result(workspace, &goal, &before).map(Some)
     }
 
@@ -302,21 +336,19 @@ impl Module<'_> {
         };
         let intent = intent?;
 
-        let mut before = self.rekey_directly(unit, &original, &intent)?;
-        if before.is_none() {
-            let check = |snapshot: &Snapshot| {
-                let mut before = Before::of(snapshot);
-                self.prepare_write(unit, &intent.goal, &before, RekeyMode::Real)?;
-                before.copy = self.keep_old_state(unit, &intent.goal, &before, Some(&original))?;
-                Ok(before)
+        let mut done = self.rekey_directly(unit, &original, &intent)?;
+        if done.is_none() {
+            let admit = |snapshot: &Snapshot| {
+                let before = Before::of(snapshot);
+                let mode = RekeyMode::ThroughTofu;
+                self.prepare_write(unit, &intent.goal, before, mode, Some(&original))
             };
             let copy = LocalCopy::new(self, workspace, &original)?;
-            before = self.rewrite_copy(workspace, copy, &intent, lock_timeout, check)?;
+            done = self.rewrite_copy(workspace, copy, &intent, lock_timeout, admit)?;
         }
 
         drop(original);
-        before
-            .map(|before| self.finish(unit, &intent, &before))
+        done.map(|Admitted { before, key }| self.finish(unit, &intent, &before, key.as_ref()))
             .transpose()
     }
 
@@ -341,7 +373,7 @@ impl Module<'_> {
 
         // Ctrl-C can make `tofu` empty the copy, and the repeated command then finds no state.
         let write = module.write(workspace, intent, &snapshot, lock_timeout)?;
-        if matches!(write, Write::NoState) && terminal::is_interrupted() {
+        if matches!(write, WriteOutcome::NoState) && terminal::is_interrupted() {
             return Err(failure(
                 "tofu was interrupted, so the state was left unchanged",
             ));
@@ -359,49 +391,61 @@ impl Module<'_> {
         Ok(Some(checked))
     }
 
-    /// The last steps before a state is overwritten.
+    /// The last steps before a state is overwritten. `local` is the state's file, if it has one.
     fn prepare_write(
         &self,
         unit: &Unit,
         goal: &Goal,
-        before: &Before,
+        mut before: Before,
         mode: RekeyMode,
-    ) -> Result<()> {
-        self.check_key(&unit.workspace, goal, before, mode)?;
-        if !before.has_own_key && matches!(goal, Goal::Key(_) | Goal::Other(OtherMethod::OpenTofu))
-        {
-            self.confirm_passphrase(unit, before)?;
-        }
-        match goal {
-            Goal::Key(_) => {
-                self.list_location(self.runner.agent().session(&unit.loaded).providers())
+        local: Option<&LockedState>,
+    ) -> Result<Admitted> {
+        let key = self.with_write(unit, before.as_old(), goal.as_new(), mode, |write| {
+            let permit = admit(write)?;
+            match goal {
+                Goal::Key(address, _) => permit.session_key(address).map(Some),
+                Goal::Other(_) => Ok(None),
             }
-            Goal::Other(_) => Ok(()),
-        }
+        })?;
+
+        before.copy = self.keep_old_state(unit, goal, &before, local)?;
+        Ok(Admitted { before, key })
     }
 
-    /// Call this if the state does not show that the configured passphrase is right.
-    fn confirm_passphrase(&self, unit: &Unit, before: &Before) -> Result<()> {
-        let agent = self.runner.agent();
-        let session = agent.session(&unit.loaded);
-        let providers = session.providers();
-
-        match (
-            &agent.options.old_secrets,
-            providers.writer_of(&TargetName::State),
-        ) {
-            (_, Some(address)) if before.is_unencrypted => {
-                providers.confirm_first_passphrase(&address)
-            }
-            (Some(secrets), _) => secrets.confirm(providers, &TargetName::State),
-            _ => Ok(()),
-        }
+    /// Describes the rewrite of a unit's state for the rules.
+    fn with_write<T>(
+        &self,
+        unit: &Unit,
+        old: Old<'_>,
+        new: New,
+        mode: RekeyMode,
+        submit: impl FnOnce(&Write<'_>) -> Result<T>,
+    ) -> Result<T> {
+        let session = &self.runner.agent().session(&unit.loaded);
+        let state = RekeyedState {
+            module: self,
+            unit,
+            session,
+            mode,
+        };
+        submit(&Write {
+            providers: session.providers(),
+            old,
+            new,
+            destination: Destination::Rekey(&state),
+        })
     }
 
-    /// The steps after a state has been verified.
-    fn finish(&self, unit: &Unit, intent: &Intent, before: &Before) -> Result<Rekeyed> {
+    /// The steps after a state has been verified. Its backups get its new `key`, if it has one.
+    fn finish(
+        &self,
+        unit: &Unit,
+        intent: &Intent,
+        before: &Before,
+        key: Option<&Output>,
+    ) -> Result<Rekeyed> {
         Ok(Rekeyed {
-            backup_failures: self.rekey_backups(unit, intent),
+            backup_failures: key.map_or_default(|key| self.rekey_backups(unit, intent, key)),
             ..self.result(&unit.workspace, &intent.goal, before)?
         })
     }
@@ -422,38 +466,42 @@ impl Module<'_> {
         let intent = intent?;
         let goal = &intent.goal;
         self.require_encryption(workspace, goal)?;
-        let first = Before::of(&snapshot);
-        self.prepare_write(unit, goal, &first, RekeyMode::Real)?;
-        let copy = self.keep_old_state(unit, goal, &first, None)?;
+        let Admitted { before: first, key } = self.prepare_write(
+            unit,
+            goal,
+            Before::of(&snapshot),
+            RekeyMode::ThroughTofu,
+            None,
+        )?;
 
         let mut attempts = 1;
         loop {
             // Dropping `spare` deletes the copy. The snapshot has just shown a readable state, so
             // that is safe as long as this attempt has written nothing.
-            let spare = match goal {
-                Goal::Key(key) => SpareCopy::with_key(&*self.session(workspace)?, &snapshot, key)?,
-                Goal::Other(_) => {
-                    SpareCopy::with_method(self, workspace, &snapshot, &self.verifying(goal))?
-                }
+            let spare = match &key {
+                Some(key) => SpareCopy::with_key(&*self.session(workspace)?, &snapshot, key)?,
+                None => SpareCopy::with_method(self, workspace, &snapshot, &self.verifying(goal))?,
             };
 
             let (error, may_retry) = match self.write(workspace, &intent, &snapshot, lock_timeout) {
                 // This rekey has written nothing, so someone else has deleted the state.
-                Ok(Write::NoState) if replaced.is_none() => return Ok(None),
+                Ok(WriteOutcome::NoState) if replaced.is_none() => return Ok(None),
                 // The backend may have lost the state through an earlier attempt's write.
-                Ok(Write::NoState) => (RekeyError::NotVerified.into(), true),
-                Ok(Write::Done) => {
+                Ok(WriteOutcome::NoState) => (RekeyError::NotVerified.into(), true),
+                Ok(WriteOutcome::Done) => {
                     let before = replaced.get_or_insert_with(|| Before {
-                        copy: copy.clone(),
+                        copy: first.copy.clone(),
                         ..Before::of(&snapshot)
                     });
                     match self.read_back(workspace, goal, lock_timeout) {
-                        Ok(()) => return self.finish(unit, &intent, before).map(Some),
+                        Ok(()) => {
+                            return self.finish(unit, &intent, before, key.as_ref()).map(Some);
+                        }
                         Err(error) => (error, true),
                     }
                 }
                 // The state has changed since the snapshot, so a new snapshot may succeed.
-                Ok(Write::Withheld) => (RekeyError::NotVerified.into(), true),
+                Ok(WriteOutcome::Withheld) => (RekeyError::NotVerified.into(), true),
                 // With these two errors, `tofu` got no lock or no key, and so wrote nothing.
                 Err(error @ Error::Tofu(TofuError::Locked { .. })) => return Err(error),
                 Err(error @ Error::Rekey(RekeyError::ConfigurationChanged)) => return Err(error),
@@ -506,48 +554,10 @@ impl Module<'_> {
         Ok(self.runner.agent().session(&self.unit(workspace)?.loaded))
     }
 
-    /// Fails if the new key may be the wrong one, such as that of another environment.
-    /// A [`Proof`] says whether the state has the configured key already, which settles such
-    /// doubts.
-    fn check_key(
-        &self,
-        workspace: &str,
-        goal: &Goal,
-        before: &Before,
-        run: RekeyMode,
-    ) -> Result<()> {
-        let session = self.session(workspace)?;
-        let providers = session.providers();
-
-        let proof = match goal {
-            Goal::Key(new) if before.has_own_key => {
-                let changes = access_changes(&before.metadata, &new.metadata);
-                Some(Proof::for_write(providers, &changes))
-            }
-            // The state is unencrypted or needs a fallback, so it does not confirm the key.
-            Goal::Key(_) => Some(Proof::Unconfirmed),
-            // OpenTofu's own key provider gets the configured settings, so they must be right too.
-            Goal::Other(OtherMethod::OpenTofu) => Some(Proof::for_write(providers, &[])),
-            // The state does not get the configured key at all.
-            Goal::Other(_) => None,
-        };
-        check_rekey(self, providers, workspace, proof, run)?;
-
-        // A state without keyhost's metadata is being adopted, and has had no list of readers.
-        if run != RekeyMode::Preview && !before.metadata.is_empty() {
-            confirm_readers(
-                providers.user(),
-                &Readers::of(&before.metadata),
-                &Readers::of(&goal.metadata()),
-            )?;
-        }
-        Ok(())
-    }
-
     fn result(&self, workspace: &str, goal: &Goal, before: &Before) -> Result<Rekeyed> {
         let after = goal.metadata();
         let migrated_to = match goal {
-            Goal::Key(_) => None,
+            Goal::Key(..) => None,
             Goal::Other(method) => Some(method.clone()),
         };
 
@@ -591,18 +601,13 @@ impl Module<'_> {
             .method
             .key_provider()
             .ok_or_else(|| RekeyError::NoKeyProvider(named.address.clone()))?;
-        // The module's own `encryption` block must still read the state afterwards, unless the user
-        // is migrating away from it. The user is still doing so if `Module` has dropped their
-        // `--migrate-from`, which it does for a location that the module is not initialized for.
-        let leaves_own_block = !migration.keeps_own_block() || self.runner.has_dropped_migration;
-        if !leaves_own_block {
-            check_own_block(unit, address, None)?;
-        }
+        // These refusals say more than the failure to create the key, or to decrypt the state, would.
+        let new = New::Key(address.clone());
+        self.with_write(unit, Old::Unread, new, RekeyMode::Preview, rules::check)?;
 
-        let key = self.admitted_key(unit, address, None)?;
+        let metadata = session.prepare_key(address)?;
         providers.require_own_access(address)?;
-        require_saved_generation(providers, address)?;
-        Ok(Goal::Key(key))
+        Ok(Goal::Key(address.clone(), metadata))
     }
 
     /// Fails if the program has read the state without calling the agent, as Terraform does. It
@@ -623,9 +628,9 @@ impl Module<'_> {
         intent: &Intent,
         snapshot: &Snapshot,
         lock_timeout: Duration,
-    ) -> Result<Write> {
+    ) -> Result<WriteOutcome> {
         let migration = match &intent.goal {
-            Goal::Key(_) => self.runner.migration.clone(),
+            Goal::Key(..) => self.runner.migration.clone(),
             Goal::Other(method) => Migration::To(method.clone()),
         };
         let writing = self.encryption(Access::Rewrite, migration);
@@ -654,11 +659,11 @@ impl Module<'_> {
         if write.refusals.changed_configuration {
             Err(RekeyError::ConfigurationChanged.into())
         } else if write.has_no_state() {
-            Ok(Write::NoState)
+            Ok(WriteOutcome::NoState)
         } else if write.refusals.new_fields {
-            Ok(Write::Withheld)
+            Ok(WriteOutcome::Withheld)
         } else if write.process.succeeded || write.process.failed_first_with(NO_MATCH) {
-            Ok(Write::Done)
+            Ok(WriteOutcome::Done)
         } else {
             Err(write.error("tofu failed to rewrite the state").into())
         }
@@ -672,8 +677,8 @@ impl Module<'_> {
         }
 
         let is_new = match goal {
-            Goal::Key(new) => {
-                read.stored == new.metadata && read.method.is_some_and(|(_, is_primary)| is_primary)
+            Goal::Key(_, metadata) => {
+                read.stored == *metadata && read.method.is_some_and(|(_, is_primary)| is_primary)
             }
             // The state must have none of keyhost's metadata left.
             Goal::Other(_) => read.stored.is_empty(),
@@ -688,7 +693,7 @@ impl Module<'_> {
     /// tried first: with `ReadOnly` that is the agent, and with `ReadWrite` the migration's method.
     fn verifying(&self, goal: &Goal) -> Encryption {
         match goal {
-            Goal::Key(_) => self.encryption(Access::ReadOnly, Migration::None),
+            Goal::Key(..) => self.encryption(Access::ReadOnly, Migration::None),
             Goal::Other(method) => {
                 self.encryption(Access::ReadWrite, Migration::To(method.clone()))
             }

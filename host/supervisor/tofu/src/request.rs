@@ -8,8 +8,6 @@
 //! | 3. Make a [`Run`], and apply the rules | [`admit`] | [`Permit`] |
 //! | 4. Provide the key | [`provide::respond`] | [`Response`] |
 //!
-//! A command whose state is unclear is refused right after step 2, by `Resolver::resolve`.
-//!
 //! [`call`] takes these steps for a *call*, which comes from the generated `TF_ENCRYPTION`, and
 //! [`committed`] for a module's own `encryption` block. keyhost's own commands start `tofu`, whose
 //! calls come back here, or use [`direct_read`] and `rekey::direct` for a local state.
@@ -24,7 +22,7 @@
 //! [`StateId`]: super::state_resolution::resolver::StateId
 //! [`Run`]: super::agent::run::Run
 //! [`admit`]: super::rules::admit
-//! [`Permit`]: super::rules::Permit
+//! [`Permit`]: keyhost_keys::permit::Permit
 //! [`Unit`]: super::state_resolution::resolver::Unit
 
 pub(super) mod call;
@@ -53,6 +51,8 @@ use zeroize::Zeroizing;
 use crate::agent::journal::RequestError;
 use crate::agent::protocol::{AgentRequest, Role};
 use crate::agent::{Agent, Session};
+use crate::rules::admit;
+use crate::rules::write::{Destination, New, Old, Write};
 use crate::state_resolution::caller::Caller;
 use crate::state_resolution::loader::Loaded;
 use call::{check_expected, serve_call, serve_run};
@@ -129,12 +129,11 @@ fn respond(agent: &Agent, request: AgentRequest, payload: &mut Payload) -> Resul
     let loaded = served_config(agent, &request);
     // `exec` uses `was_used` to notice a command that bypassed keyhost. A client that finds the
     // agent present has yet to request a key or token. One that is declined gets its own.
-    let only_finds_agent =
-        matches!(loaded, Ok(Some(_))) && matches!(request.operation, Operation::Presence);
+    let only_finds_agent = loaded.is_some() && matches!(request.operation, Operation::Presence);
     if !only_finds_agent {
         agent.was_used.store(true, Ordering::Relaxed);
     }
-    let Some(loaded) = loaded? else {
+    let Some(loaded) = loaded else {
         report_change(agent, &request.config);
         return Ok(Response::Declined);
     };
@@ -199,12 +198,14 @@ fn perform(
 
 /// A new key for a single file.
 fn new_key(agent: &Agent, session: &Session, address: &Address) -> Result<Response> {
-    agent.check_given_secrets(session, address)?;
+    let permit = admit(&Write {
+        providers: session.providers(),
+        old: Old::Unread,
+        new: New::Key(address.clone()),
+        destination: Destination::Client { agent, session },
+    })?;
 
-    let providers = session.providers();
-    let (output, recovery) = providers
-        .confirmed(address, |address| providers.supplier().new_key(address))?
-        .even_if_encrypt_only();
+    let (output, recovery) = permit.file_key(address)?.even_if_encrypt_only();
     // Decline if the key is encrypt-only. The caller then generates a key itself,
     // decides whether to accept it, and warns about it.
     if !matches!(recovery, Recovery::Verified) {

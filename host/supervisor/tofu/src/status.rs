@@ -50,8 +50,8 @@ use super::agent::Session;
 use super::encryption::Access;
 use super::findings::{self, CheckingCommand, Finding, Kind};
 use super::request::direct_read::DirectRead;
-use super::rules::key_check::own_command::review_inputs;
 use super::rules::key_check::proof::Proof;
+use super::rules::key_check::review::review_inputs;
 use super::runner::module::Module;
 use super::runner::process::Observed;
 use super::safeguards::guard::Unguarded;
@@ -275,7 +275,7 @@ impl Module<'_> {
             Some(neighbour::advice(module))
         } else {
             passed_over
-                .or_else(|| doubtful_variable.map(|name| providers.advice_before_rekey(name)))
+                .or_else(|| doubtful_variable.map(|name| providers.advice_before_rekey(&name)))
         };
     }
 

@@ -48,7 +48,7 @@ pub use access::{Access, AccessReport, Step, Who, state_access};
 pub use changes::Outcome;
 pub use cleanup::Cleanup;
 pub use exposure::Exposures;
-pub use key_files::other_owner;
+pub(crate) use key_files::other_owner;
 pub use keyhost_team::Unlocked;
 pub use keyhost_team::file::MAXIMUM_SIZE;
 pub use new_member::NewMember;

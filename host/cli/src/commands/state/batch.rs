@@ -5,17 +5,13 @@ use std::path::{Path, PathBuf};
 use keyhost_config::Config;
 use keyhost_secrets::message::Message;
 use keyhost_secrets::threads::cores;
-use keyhost_states::envelope::Contents;
 use keyhost_states::file::parallelism;
+use keyhost_tofu::state_files::Bytes;
 use serde_json::{Value, json};
-use zeroize::Zeroizing;
 
 use crate::cli::{Format, StateFiles};
 use crate::error::{self, Context, Result, SeveralFailed, UsageError};
 use crate::{files, progress, stderr};
-
-/// The unparsed contents of a file.
-pub(super) type Bytes = Zeroizing<Vec<u8>>;
 
 /// The files of a command, and how many to process in parallel.
 pub(super) struct Batch<'a> {
@@ -98,17 +94,8 @@ impl<'a> Batch<'a> {
     }
 }
 
-/// Reads and parses a file, and passes its contents to `work`. `failure` follows the file's name in
-/// errors, as in "cannot be verified".
-pub(super) fn with_contents<T>(
-    path: &Path,
-    failure: &str,
-    work: impl FnOnce(Contents) -> Result<T>,
-) -> Result<T> {
-    with_bytes(path, failure, |bytes| work(Contents::of(bytes)?))
-}
-
-/// Like [`with_contents`], but leaves the parsing to `work`.
+/// Reads a file, and passes its contents to `work`. `failure` follows the file's name in errors, as in
+/// "cannot be verified".
 pub(super) fn with_bytes<T>(
     path: &Path,
     failure: &str,

@@ -247,7 +247,7 @@ fn is_key_material(
         return Ok(true);
     }
 
-    providers.session_key(root)?;
+    providers.new_metadata(root)?;
     Ok(providers.cached_keys().is_key_material(&node.address, name))
 }
 

@@ -13,7 +13,7 @@ use crate::agent::Client;
 use crate::error::Result;
 
 /// The process that has a configuration's secrets, and runs its providers.
-pub trait Supplier {
+pub(crate) trait Supplier {
     /// Whether that is the agent, which then makes every check that needs those secrets.
     fn is_agent(&self) -> bool;
 

@@ -106,7 +106,7 @@ impl Drift {
         }
 
         let subject = format!("the key version of {block}");
-        match providers.session_key(block).map(|new| version(&new.metadata)) {
+        match providers.new_metadata(block).map(|new| version(&new)) {
             Ok(Some(current)) if current == needed => {}
             Ok(Some(current)) => self.settings.found.push(format!(
                 "it needs key version {needed} of {block}, but the KMS now encrypts with version {current}"

@@ -25,6 +25,7 @@ use keyhost_keys::error::Result;
 use super::secrets::check_hidden;
 use super::{Agent, Session};
 use crate::state_resolution::ancestors::Position;
+use crate::state_resolution::command_check::check_command;
 use crate::state_resolution::command_line::CommandLine;
 use crate::state_resolution::environment::Environment;
 use crate::state_resolution::program;
@@ -157,7 +158,11 @@ impl Invocation {
         if self.is_tofu() {
             caller = caller.running(self.command.clone());
         }
-        agent.resolve(&caller)
+
+        // The gate would refuse the command too, but only after `exec` has prompted for its keys.
+        let unit = agent.resolve(&caller)?;
+        check_command(&agent.resolver.lookup, &unit, &caller)?;
+        Ok(unit)
     }
 
     /// [`Invocation::directory`] as a path that can be opened, which an empty one cannot.

@@ -74,10 +74,9 @@ impl Session {
     /// Creates the provider's key for new data, unless it exists, and returns only its metadata.
     pub(crate) fn prepare_key(&self, address: &Address) -> Result<StoredMetadata> {
         let providers = self.providers();
-        let key = providers
-            .confirmed(address, |address| providers.session_key(address))
-            .map_err(|error| providers.explain_failed_write(error))?;
-        Ok(key.metadata)
+        providers
+            .confirmed(address, |address| providers.new_metadata(address))
+            .map_err(|error| providers.explain_failed_write(error))
     }
 
     /// Whether the configuration has a `state` or `plan` target.

@@ -114,7 +114,7 @@ fn unlock_identities(session: &Session, has_state_key: bool) {
             if address.kind() == "age" || session.providers().teams().is_team(address) {
                 // Ignore a failure, because the method may never be needed. If it is needed, `tofu`
                 // reports the error.
-                let _ = session.providers().session_key(address);
+                let _ = session.providers().new_metadata(address);
             }
         }
     }

@@ -164,6 +164,7 @@ impl Doctor<'_> {
         };
         let sample = Secret::from(SAMPLE.to_owned());
         let providers = self.providers();
+        #[expect(clippy::disallowed_methods, reason = "the sample is never stored")]
         let sealed =
             StateEncryption::new(target.clone(), &providers).seal(sample, envelope::Kind::State)?;
         let Sealed::Envelope(sealed) = sealed else {

@@ -21,9 +21,9 @@ use keyhost_states::envelope::{Contents, Kind};
 use keyhost_states::file::{Access, LockedFile, explain_failure};
 use parking_lot::Mutex;
 
+use super::Intent;
 use super::local_copy::LocalCopy;
 use super::locked_state::LockedState;
-use super::{Goal, Intent};
 use crate::encryption::decryption_keys;
 use crate::request::decrypt::decrypt_file;
 use crate::runner::lock_wait::LockWait;
@@ -36,11 +36,7 @@ static ALL_BACKUPS: Mutex<()> = Mutex::new(());
 
 impl Module<'_> {
     /// Call this once the unit's state is verified. Describes each backup that is left as it was.
-    pub(super) fn rekey_backups(&self, unit: &Unit, intent: &Intent) -> Vec<Message> {
-        let Goal::Key(key) = &intent.goal else {
-            return Vec::new();
-        };
-
+    pub(super) fn rekey_backups(&self, unit: &Unit, intent: &Intent, key: &Output) -> Vec<Message> {
         let mut paths = unit.site.backend.backups_of(&unit.workspace);
         // An earlier backend or Terragrunt's cache may have left plaintext of any workspace.
         let takes_all = self.accepts_plaintext(unit) && !unit.loaded.config.depends_on_workspace();

@@ -1,13 +1,11 @@
 //! Re-encrypts a local state without `tofu`. The plaintext stays the same, byte for byte.
 //!
-//! It passes the same gate as the `tofu` of any other rekey, and the file gets the same metadata
-//! entries.
+//! The file gets the same metadata entries as if `tofu` had written it.
 
 use std::io::Write;
 use std::slice;
 
 use keyhost_config::method::Method;
-use keyhost_config::reference::Address;
 use keyhost_config::target::{NamedMethod, TargetName};
 use keyhost_keys::error::{RekeyError, Result};
 use keyhost_keys::method;
@@ -20,17 +18,12 @@ use keyhost_states::external_key_provider::names::COMMON_KEY;
 use keyhost_states::file::Access;
 
 use super::locked_state::LockedState;
-use super::{Before, Goal, Intent};
-use crate::agent::protocol::{Call, Decryption, DecryptionKeys, Role};
-use crate::agent::run::{Run, Starter};
+use super::{Admitted, Before, Goal, Intent};
+use crate::agent::protocol::DecryptionKeys;
 use crate::agent::selection_log::log_selection;
 use crate::request::decrypt::decrypt_file;
-use crate::rules::admit;
-use crate::rules::key_check::own_command::RekeyMode;
+use crate::rules::write::RekeyMode;
 use crate::runner::module::Module;
-use crate::state_resolution::caller::Caller;
-use crate::state_resolution::command_line::CommandLine;
-use crate::state_resolution::environment::Environment;
 use crate::state_resolution::resolver::Unit;
 use crate::state_resolution::survey::Survey;
 
@@ -41,16 +34,15 @@ impl Module<'_> {
         unit: &Unit,
         original: &LockedState,
         intent: &Intent,
-    ) -> Result<Option<Before>> {
+    ) -> Result<Option<Admitted>> {
         let agent = self.runner.agent();
         let session = agent.session(&unit.loaded);
         let providers = session.providers();
         let target = session.config().target(&TargetName::State)?;
         let method = &target.methods[0];
 
-        let (Goal::Key(_), Method::AesGcm { .. }, Some(address)) =
-            (&intent.goal, &method.method, method.method.key_provider())
-        else {
+        let goal = &intent.goal;
+        let (Goal::Key(address, _), Method::AesGcm { .. }) = (goal, &method.method) else {
             return Ok(None);
         };
         if !self.is_direct() {
@@ -61,11 +53,10 @@ impl Module<'_> {
             return Ok(None);
         };
 
-        let mut before = Before::of_direct(&state);
         log_selection(agent, unit, providers, slice::from_ref(address));
-        self.prepare_write(unit, &intent.goal, &before, RekeyMode::Direct)?;
-        let key = &self.admitted_key(unit, address, Some(&before.metadata))?;
-        before.copy = self.keep_old_state(unit, &intent.goal, &before, Some(original))?;
+        let before = Before::of_direct(&state);
+        let admitted = self.prepare_write(unit, goal, before, RekeyMode::Direct, Some(original))?;
+        let key = admitted.key.as_ref().ok_or(RekeyError::NotVerified)?;
 
         let envelope = Envelope {
             identity: state.identity,
@@ -82,36 +73,7 @@ impl Module<'_> {
         }
         let content = |writer: &mut dyn Write| envelope.write(writer);
         original.replace(agent, &content, Access::Kept(0o600))?;
-        Ok(Some(before))
-    }
-
-    /// Gets the new key as the `tofu` of a rekey would: when it starts or, with the state's `stored`
-    /// metadata, when it reads.
-    pub(super) fn admitted_key(
-        &self,
-        unit: &Unit,
-        address: &Address,
-        stored: Option<&StoredMetadata>,
-    ) -> Result<Output> {
-        let agent = self.runner.agent();
-        let role = Role::Write {
-            aad: Vec::new(),
-            decryption: Decryption::Never,
-            written_keys: Vec::new(),
-        };
-        let call = &Call {
-            is_rekey: true,
-            ..Call::new(TargetName::State, role)
-        };
-
-        let words = ["state", "rm"].map(String::from).into();
-        let caller = Caller::default().running(CommandLine::new(words, &Environment::default()));
-        let lookup = agent.resolver.lookup.clone();
-        let run = &Run {
-            starter: Starter::Keyhost,
-            ..Run::new(agent, lookup, unit.clone(), caller, call)
-        };
-        admit(agent, run, call, stored)?.key(address)
+        Ok(Some(admitted))
     }
 
     /// The metadata goes under the names that `exec` and the module's committed block read.

@@ -1,15 +1,13 @@
 //! Keeps the [lists of states](StateList) true during a rekey.
 //!
-//! A location gets its line once a state is found there, before that is rewritten. The same write
-//! adds the lines that the command's [local states](crate::inventory::list_together) lack. The line
-//! in another key file's list goes once every workspace of the location has left that key.
+//! The [rules](crate::rules) give a location its line before a state there is rewritten. The line in
+//! another key file's list goes once every workspace of the location has left that key.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use keyhost_config::paths::canonical;
 use keyhost_keys::error::Result;
-use keyhost_keys::key_provider::KeyProviders;
 use keyhost_team::file::KeyFile;
 
 use crate::agent::take_changed_lists;
@@ -18,26 +16,6 @@ use crate::runner::module::Module;
 use crate::state_resolution::state_list::{Conflicts, StateList, key_files_in};
 
 impl Module<'_> {
-    pub(super) fn list_location(&self, providers: &KeyProviders<'_>) -> Result<()> {
-        let Some(key_file) = providers.teams().key_file_of_states() else {
-            return Ok(());
-        };
-        let agent = self.runner.agent();
-        let Some(list) = agent.lists.read(&key_file)? else {
-            return Ok(());
-        };
-
-        let destination = self.destination();
-        if list.lacks(&destination) {
-            let others = self.runner.listed_together.get(&key_file);
-            StateList::edit(&key_file, Conflicts::Refuse, |list| {
-                list.add(others.into_iter().flatten().chain([&destination]))
-            })?;
-            agent.changed_lists.lock().insert(list.path.clone());
-        }
-        Ok(())
-    }
-
     /// Records a finished workspace. After the last one, updates the lists that the location has left.
     pub(super) fn finish_workspace(&self, name: &str, result: Option<&Rekeyed>) -> Result<()> {
         let mut progress = self.rekey_progress.lock();

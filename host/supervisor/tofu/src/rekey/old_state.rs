@@ -39,7 +39,7 @@ impl Module<'_> {
     ) -> Result<Option<PathBuf>> {
         let session = self.runner.agent().session(&unit.loaded);
         let providers = session.providers();
-        let needs_copy = matches!(goal, Goal::Key(_))
+        let needs_copy = matches!(goal, Goal::Key(..))
             && !before.has_own_key
             && !before.is_unencrypted
             && providers

@@ -21,7 +21,8 @@ use crate::agent::protocol::{Call, Role};
 use crate::agent::run::Run;
 use crate::agent::running::ServedRun;
 use crate::agent::{Agent, warn_about_config};
-use crate::rules::admit;
+use crate::rules::write::Write;
+use crate::rules::{KeyRequest, admit};
 use crate::state_resolution::caller::Caller;
 use crate::state_resolution::loader::Loaded;
 
@@ -80,11 +81,12 @@ fn respond(
     warn_about_config(agent, run.session.config());
     agent.journal.record_metadata(&run.caller, call, stored);
 
-    let permit = admit(agent, run, call, stored)?;
+    let request = &KeyRequest::new(agent, run, call, stored);
+    let permit = admit(&Write::of_tofu(request))?;
     if call.is_first(stored) {
         agent.journal.record_start(run);
     }
-    provide::respond(&permit, payload)
+    provide::respond(request, &permit, payload)
 }
 
 /// Refuses a `tofu` that keyhost runs itself, if a wrapper such as a version manager's shim has

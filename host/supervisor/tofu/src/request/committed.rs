@@ -23,10 +23,10 @@ use crate::agent::protocol::{Call, Role};
 use crate::agent::run::Run;
 use crate::agent::{Agent, Options, warn_about_config};
 use crate::encryption::committed::is_for_other_method;
-use crate::rules::{admit, plan_location};
+use crate::rules::write::Write;
+use crate::rules::{KeyRequest, admit, plan_location};
 use crate::state_resolution::ancestors::Position;
 use crate::state_resolution::caller::Caller;
-use crate::state_resolution::command_check::check_command;
 use crate::state_resolution::environment::Environment;
 use crate::state_resolution::loader::Loaded;
 use crate::state_resolution::resolver::{Resolver, Unit};
@@ -68,7 +68,6 @@ impl BlockRequest<'_> {
         let Resolver { lookup, loader, .. } = &agent.resolver;
         let state = agent.resolver.identify(lookup, &caller)?;
         let loaded = loader.load(&loader.root.path, &state.workspace, &state.site.variables)?;
-        check_command(lookup, &loaded.config, &state.site, &caller)?;
         warn_about_config(&agent, &loaded.config);
         self.provide(&agent, state.with_config(loaded), caller)
     }
@@ -108,7 +107,8 @@ impl BlockRequest<'_> {
         } = self;
         let call = &Call::new(data.into(), Role::Block(address.clone()));
         let run = &Run::new(agent, agent.resolver.lookup.clone(), unit, caller, call);
-        let new_key = || admit(agent, run, call, stored)?.key(address);
+        let request = &KeyRequest::new(agent, run, call, stored);
+        let new_key = || admit(&Write::of_tofu(request))?.session_key(address);
 
         let Some(stored) = stored else {
             // A block without `--for` does not say which of its keys encrypts the plan.

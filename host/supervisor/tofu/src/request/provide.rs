@@ -22,6 +22,7 @@ use keyhost_keys::agent::protocol::{HexKey, Payload, Response};
 use keyhost_keys::decision::Key;
 use keyhost_keys::error::unit::USE_SHIM;
 use keyhost_keys::error::{Error, Result, failure, plain_failure};
+use keyhost_keys::permit::Permit;
 use keyhost_providers::metadata::StoredMetadata;
 use keyhost_secrets::crypto::random;
 use keyhost_secrets::message::message;
@@ -35,13 +36,16 @@ use crate::agent::journal::EventKind;
 use crate::agent::protocol::{Decryption, DecryptionKeys, Role};
 use crate::agent::run::Starter;
 use crate::agent::secrets::check_inherited;
-use crate::rules::{KeyRequest, Permit, plan_location};
+use crate::rules::{KeyRequest, plan_location};
 
 const READ_ONLY: &str = "keyhost started this command with read-only access to the state";
 
 /// For [`Response::Plaintext`], this replaces the ciphertext in `payload` with the plaintext.
-pub(super) fn respond(permit: &Permit<'_>, payload: &mut Payload) -> Result<Response> {
-    let request = permit.request();
+pub(super) fn respond(
+    request: &KeyRequest<'_>,
+    permit: &Permit<'_>,
+    payload: &mut Payload,
+) -> Result<Response> {
     let KeyRequest {
         agent, run, call, ..
     } = *request;
@@ -62,7 +66,7 @@ pub(super) fn respond(permit: &Permit<'_>, payload: &mut Payload) -> Result<Resp
         ))),
         Role::Decrypt => decrypt_payload(request, payload),
         _ => {
-            let response = keys(permit)?;
+            let response = keys(request, permit)?;
             check_environment(request)?;
             Ok(response)
         }
@@ -83,8 +87,7 @@ fn check_environment(request: &KeyRequest<'_>) -> Result<()> {
     }
 }
 
-fn keys(permit: &Permit<'_>) -> Result<Response> {
-    let request = permit.request();
+fn keys(request: &KeyRequest<'_>, permit: &Permit<'_>) -> Result<Response> {
     let session = &*request.run.session;
     let call = request.call;
 
@@ -100,7 +103,7 @@ fn keys(permit: &Permit<'_>) -> Result<Response> {
             aad, decryption, ..
         } => {
             let address = encrypting_provider(session, &call.target, Some(aad))?;
-            write(permit, &address, *decryption)
+            write(request, permit, &address, *decryption)
         }
         // Without a server, this process cannot know the metadata that `Write` returned.
         Role::Copy if request.is_served() => {
@@ -149,8 +152,12 @@ fn encrypting_provider(
 }
 
 /// Returns the key for new data and, if `tofu` is decrypting, the key of the stored data.
-fn write(permit: &Permit<'_>, address: &Address, decryption: Decryption) -> Result<Response> {
-    let request = permit.request();
+fn write(
+    request: &KeyRequest<'_>,
+    permit: &Permit<'_>,
+    address: &Address,
+    decryption: Decryption,
+) -> Result<Response> {
     let KeyRequest {
         agent,
         run,
@@ -166,7 +173,7 @@ fn write(permit: &Permit<'_>, address: &Address, decryption: Decryption) -> Resu
         allow_prompts(&run.session);
     }
 
-    let new = || permit.key(address);
+    let new = || permit.session_key(address);
     let (new, old) = match stored {
         Some(_) => side_by_side(new, || decryption_key(request, address, decryption)),
         None => (new(), Ok(None)),

@@ -13,7 +13,6 @@ use std::path::Path;
 use std::sync::Arc;
 
 use keyhost_keys::agent::protocol::Operation;
-use keyhost_keys::error::Result;
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::message;
 
@@ -21,39 +20,30 @@ use crate::agent::Agent;
 use crate::agent::protocol::AgentRequest;
 use crate::agent::secrets::{enclosing, hides_key_of};
 use crate::state_resolution::caller::Caller;
-use crate::state_resolution::command_check::check_command;
 use crate::state_resolution::loader::Loaded;
 use crate::state_resolution::site::{Site, StateVariables};
 
-/// Returns the configuration that a request names, or `None` to decline. `Err` refuses the caller's command.
-pub(super) fn served_config(agent: &Agent, request: &AgentRequest) -> Result<Option<Arc<Loaded>>> {
+/// Returns the configuration that a request names, or `None` to decline.
+pub(super) fn served_config(agent: &Agent, request: &AgentRequest) -> Option<Arc<Loaded>> {
     let AgentRequest { config, caller, .. } = request;
     let resolver = &agent.resolver;
 
     // A call of the generated `TF_ENCRYPTION` names the root configuration for every module.
     // `call::serve_call` finds the module's own, and may still decline.
     if is_root(agent, config) && matches!(request.operation, Operation::Tofu(..)) {
-        return Ok(Some(Arc::clone(&resolver.loader.root)));
+        return Some(Arc::clone(&resolver.loader.root));
     }
 
     // The backend that a module uses selects its `var_files`, and so the configuration's variables.
     let site = caller
         .has_module()
         .then(|| resolver.site(&resolver.lookup, caller));
-    let Ok(site) = site.transpose() else {
-        return Ok(None);
-    };
+    let site = site.transpose().ok()?;
 
-    let loaded = match request.operation {
+    match request.operation {
         Operation::Credentials { .. } => for_helper(agent, request, site.as_ref()),
         _ => for_keys(agent, request, site.as_ref()),
-    };
-    if let Some(loaded) = &loaded
-        && let Some(site) = &site
-    {
-        check_command(&resolver.lookup, &loaded.config, site, caller)?;
     }
-    Ok(loaded)
 }
 
 /// The configuration of a client that asks for keys. It must be one of this repository's.

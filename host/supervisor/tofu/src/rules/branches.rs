@@ -1,5 +1,5 @@
-//! Applies [rule 4](keyhost_team::branch) where the [key check](super::key_check) does not: to a
-//! `tofu` that encrypts nothing, and to one whose checkout changes while it waits.
+//! Applies [rule 4](keyhost_team::branch) where the [key check](super::key_check) does not: to
+//! `rekey` and `keyhost state`, to a `tofu` that encrypts nothing, and to one whose checkout changes while it waits.
 //!
 //! `tofu` gets the key to write with when it starts, and reads the state later, once it has the
 //! lock. That read is the last moment at which a command can fail without having changed anything.
@@ -9,20 +9,42 @@ use std::time::{Duration, SystemTime};
 
 use keyhost_config::paths::shown;
 use keyhost_config::target::TargetName;
-use keyhost_keys::error::Result;
+use keyhost_keys::error::{Result, failure};
 use keyhost_keys::state::drift::access_changes;
 use keyhost_secrets::message::message;
 use keyhost_team::Team;
 
 use super::key_check::proof::Proof;
+use super::write::{RekeyedState, StateFile, Write};
 use super::{KeyRequest, refuse};
 use crate::agent::protocol::Role;
 
+/// This holds for a migration away from the configured key too.
+pub(super) fn check_rekey(write: &Write<'_>, state: &RekeyedState<'_>) -> Result<()> {
+    let teams = write.providers.teams();
+    let configured = write.providers.writer_of(&TargetName::State);
+
+    configured
+        .and_then(|address| teams.outdated_key_file(&address))
+        .or_else(|| teams.nearer_file_on_default_branch(state.unit.site.source()))
+        .map_or(Ok(()), refuse)
+}
+
+pub(super) fn check_file(write: &Write<'_>, file: &StateFile<'_>) -> Result<()> {
+    let teams = write.providers.teams();
+    if let Some(address) = write.new.provider()
+        && let Some(outdated) = teams.outdated_key_file(address)
+    {
+        return Err(failure(outdated));
+    }
+
+    file.module()
+        .and_then(|module| teams.nearer_file_on_default_branch(module))
+        .map_or(Ok(()), refuse)
+}
+
 /// Refuses to leave a state unencrypted if the default branch encrypts it.
 pub(super) fn check_plaintext(request: &KeyRequest<'_>) -> Result<()> {
-    if !request.precedes_write() {
-        return Ok(());
-    }
     let run = request.run;
     run.providers()
         .check_plaintext_against_default_branch(run.unit.site.source())

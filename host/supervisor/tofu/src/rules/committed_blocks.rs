@@ -72,7 +72,7 @@ fn other_provider<'a>(method: &'a OwnMethod, configured: Option<&str>) -> Option
 pub(super) fn check_other_targets(request: &KeyRequest<'_>) -> Result<()> {
     let run = request.run;
     let uses_other_states = run.caller.command.uses_other_states();
-    if !stores_with_block(request) || !uses_other_states || !request.is_start() {
+    if !stores_with_block(request) || !uses_other_states {
         return Ok(());
     }
 

@@ -31,7 +31,7 @@ const FORGERY: &str = "anyone who can write to their bucket could have added une
 
 pub(super) fn check_request(request: &KeyRequest<'_>) -> Result<()> {
     let caller = &request.run.caller;
-    if !request.is_users_start() || !caller.command.uses_other_states() {
+    if !caller.command.uses_other_states() {
         return Ok(());
     }
     check_direct_outputs(

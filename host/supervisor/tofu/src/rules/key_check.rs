@@ -10,12 +10,17 @@
 //! 2. [`proof`] finds out what the existing state or the saved plan shows about the key.
 //! 3. [`verdict`] allows the command or refuses it.
 //!
-//! [`tofu_command`] runs these steps for a command of `tofu`, and [`own_command`] for `rekey`,
-//! `status` and `keyhost state`.
+//! [`tofu_command`] runs these steps for a command of `tofu`, [`rekey`] for that command, and
+//! [`state_file`] for `keyhost state`. [`review`] predicts their result for `status`.
 
-pub(crate) mod own_command;
 pub(crate) mod proof;
-pub(crate) mod tofu_command;
+pub(crate) mod review;
+
+pub(super) mod given_secrets;
+pub(super) mod rekey;
+pub(super) mod state_file;
+pub(super) mod tofu_command;
 
 mod doubts;
+mod usual_apply;
 mod verdict;

@@ -21,9 +21,24 @@ pub(crate) struct KeyRequest<'a> {
 }
 
 impl<'a> KeyRequest<'a> {
+    pub(crate) fn new(
+        agent: &'a Agent,
+        run: &'a Run,
+        call: &'a Call,
+        stored: Option<&'a StoredMetadata>,
+    ) -> Self {
+        Self {
+            agent,
+            run,
+            call,
+            stored,
+            pulled: PulledOnce::default(),
+        }
+    }
+
     /// Whether this is one of the requests that `tofu` makes before it opens the state. Even a
     /// `tofu` that encrypts nothing makes one, if it has a probe or reads remote states.
-    fn is_early(&self) -> bool {
+    pub(super) fn is_early(&self) -> bool {
         self.stored.is_none()
             && matches!(
                 self.call.role,
@@ -64,14 +79,19 @@ impl<'a> KeyRequest<'a> {
     /// encrypt the state again.
     pub(super) fn read_state(&self) -> Option<(&'a StoredMetadata, Address)> {
         let stored = self.stored.filter(|_| self.is_for_state())?;
-        let providers = self.run.providers();
+        Some((stored, self.state_provider()?))
+    }
 
-        let writer = match self.block_provider() {
+    /// The provider that encrypts the module's state.
+    pub(super) fn state_provider(&self) -> Option<Address> {
+        let providers = self.run.providers();
+        match self.block_provider() {
             // The configuration only declares key providers, and leaves the rest to the block.
-            Some(named) if !providers.config().has_target(&TargetName::State) => named.clone(),
-            _ => providers.writer_of(&TargetName::State)?,
-        };
-        Some((stored, writer))
+            Some(named) if !providers.config().has_target(&TargetName::State) => {
+                Some(named.clone())
+            }
+            _ => providers.writer_of(&TargetName::State),
+        }
     }
 
     /// Whether the request is for the module's own state. A block without `--for` claims that for

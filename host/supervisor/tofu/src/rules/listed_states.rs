@@ -1,4 +1,4 @@
-//! Applies [rule 5](StateList) to the location in which a `tofu` command is about to store data.
+//! Applies [rule 5](StateList) to the location in which a command is about to store data.
 //!
 //! With a team key, the location must be in the key file's list. keyhost adds the line, except in an
 //! automated run, which nobody would commit.
@@ -8,6 +8,7 @@ use keyhost_keys::error::Result;
 use keyhost_secrets::message::{Explain, Message, command, message};
 
 use super::KeyRequest;
+use super::write::{RekeyedState, Write};
 use crate::agent::run::Run;
 use crate::state_resolution::backend::Backend;
 use crate::state_resolution::effects::StateWrite;
@@ -16,8 +17,7 @@ use crate::state_resolution::state_list::{Conflicts, Destination, StateList, ref
 /// Adds the location to the list, or refuses the command.
 pub(super) fn list_location(request: &KeyRequest<'_>) -> Result<()> {
     let KeyRequest { agent, run, .. } = *request;
-    // `rekey` lists a location itself, once it has found a state there.
-    if !run.effects.stores_data() || !request.is_users_start() {
+    if !run.effects.stores_data() {
         return Ok(());
     }
     let Some(key_file) = run.providers().teams().key_file_of_states() else {
@@ -52,6 +52,33 @@ pub(super) fn list_location(request: &KeyRequest<'_>) -> Result<()> {
     })
     .map_err(|error| refused(unlisted(&list, &destination, &error.explain())))?;
     agent.announce_changed_list(list.path.clone());
+    Ok(())
+}
+
+/// Adds a location in which `rekey` has found a state, even in an automated run. The same edit adds
+/// the lines that the command's [local states](crate::inventory::list_together) lack.
+pub(super) fn list_rekeyed(write: &Write<'_>, state: &RekeyedState<'_>) -> Result<()> {
+    let key_file = write.providers.teams().key_file_of_states();
+    let (Some(_), Some(key_file)) = (write.new.provider(), key_file) else {
+        return Ok(());
+    };
+    let runner = &state.module.runner;
+    let Some(list) = runner.agent().lists.read(&key_file)? else {
+        return Ok(());
+    };
+
+    let destination = state.module.destination();
+    if list.lacks(&destination) {
+        let others = runner.listed_together.get(&key_file);
+        StateList::edit(&key_file, Conflicts::Refuse, |list| {
+            list.add(others.into_iter().flatten().chain([&destination]))
+        })?;
+        runner
+            .agent()
+            .changed_lists
+            .lock()
+            .insert(list.path.clone());
+    }
     Ok(())
 }
 

@@ -1,17 +1,18 @@
-//! **Rule 7: keyhost stops before a loss that it can foresee.** These checks run when `tofu` starts.
+//! **Rule 7: keyhost stops before a loss that it can foresee.**
 //!
-//! `rekey::uncommitted`, the hard links of [`keyhost_states::file`], and the odd passphrases and
+//! [`only_copy`](super::only_copy), [`uncommitted`](super::uncommitted), the hard links of [`keyhost_states::file`], and the odd passphrases and
 //! unresolved references of the host's `checks` apply the rule elsewhere.
 
 use keyhost_config::origin::is_shared_file;
 use keyhost_config::paths::shown;
 use keyhost_config::target::TargetName;
 use keyhost_config::terragrunt;
-use keyhost_keys::error::{Result, UnitError};
+use keyhost_keys::error::{Result, UnitError, failure};
 use keyhost_keys::key_provider::KeyProviders;
 use keyhost_secrets::message::{advice, command, message};
 
 use super::key_check::proof::{self, OtherKey};
+use super::write::{New, StateFile, Write};
 use super::{KeyRequest, refuse};
 use crate::agent::run::Run;
 use crate::state_resolution::backend::{Backend, UNSAVED_STATE_FILE, describe_truncated};
@@ -24,7 +25,7 @@ use crate::state_resolution::tree::Listing;
 pub(super) fn check_lock(request: &KeyRequest<'_>) -> Result<()> {
     let Run { unit, effects, .. } = request.run;
     let is_unlocked = effects.state.is_some() && request.run.caller.command.writes_without_lock();
-    if !is_unlocked || !request.is_users_start() {
+    if !is_unlocked {
         return Ok(());
     }
 
@@ -68,7 +69,7 @@ pub(super) fn check_filled_workspace(request: &KeyRequest<'_>) -> Result<()> {
     } = request.run;
     let fills_workspace =
         effects.state.is_some() && caller.command.words().starts_with(&["workspace", "new"]);
-    if fills_workspace && effects.backend.is_local() && request.is_users_start() {
+    if fills_workspace && effects.backend.is_local() {
         return Err(UnitError::LocalWorkspaceFromFile.into());
     }
     Ok(())
@@ -81,7 +82,7 @@ pub(super) fn check_source(request: &KeyRequest<'_>) -> Result<()> {
     let builds_module = request.run.effects.stores_data()
         && matches!(command.words()[..], ["apply" | "plan"])
         && command.flag("destroy") != Some(true);
-    if !builds_module || !request.is_users_start() {
+    if !builds_module {
         return Ok(());
     }
 
@@ -99,7 +100,7 @@ pub(super) fn check_source(request: &KeyRequest<'_>) -> Result<()> {
 /// Refuses to build on a state while the module has one that `tofu` could not save. The write would
 /// miss that file's resources, and pushing the file afterwards would silently undo the write.
 pub(super) fn check_unsaved_state(request: &KeyRequest<'_>) -> Result<()> {
-    if !uses_stored_state(request.run.effects.state) || !request.is_users_start() {
+    if !uses_stored_state(request.run.effects.state) {
         return Ok(());
     }
 
@@ -130,7 +131,7 @@ pub(super) fn check_truncated_state(request: &KeyRequest<'_>) -> Result<()> {
         effects,
         ..
     } = request.run;
-    if effects.state != Some(StateWrite::Update) || !request.is_users_start() {
+    if effects.state != Some(StateWrite::Update) {
         return Ok(());
     }
 
@@ -142,13 +143,27 @@ pub(super) fn check_truncated_state(request: &KeyRequest<'_>) -> Result<()> {
     }
 }
 
+/// Refuses to encrypt `.terraform/terraform.tfstate`, which a pattern such as `**/*.tfstate` matches
+/// too. `tofu` could then no longer find the module's backend.
+pub(super) fn check_backend_settings(write: &Write<'_>, file: &StateFile<'_>) -> Result<()> {
+    let directory = file.paths.input.parent();
+    let is_settings = directory.is_some_and(|directory| directory.ends_with(".terraform"));
+    if !is_settings || matches!(write.new, New::Plaintext) {
+        return Ok(());
+    }
+    Err(failure(message!(
+        "the file holds tofu's backend settings, not a state",
+        help = "leave out the files in .terraform"
+    )))
+}
+
 /// Refuses to move a state to a [passphrase that may have a typo][1]. `tofu` would encrypt the
 /// backup with it too, and nothing can ask the user while `tofu` runs.
 ///
 /// [1]: keyhost_keys::key_provider::new_passphrase
 pub(super) fn check_new_passphrase(request: &KeyRequest<'_>) -> Result<()> {
     let KeyRequest { run, call, .. } = *request;
-    if run.effects.state.is_none() || !request.is_users_start() || call.is_rekey {
+    if run.effects.state.is_none() || call.is_rekey {
         return Ok(());
     }
     let providers = run.providers();

@@ -8,16 +8,17 @@ use keyhost_config::target::TargetName;
 use keyhost_keys::error::{Result, UnitError};
 
 use super::KeyRequest;
+use super::write::{Destination, Write};
 use crate::state_resolution::lookup::Origin;
 
 /// Refuses a write if a leftover `TF_ENCRYPTION` has put another key in place of the configured one,
 /// or if the configuration has a method only for plans.
-pub(super) fn check_override(request: &KeyRequest<'_>) -> Result<()> {
-    if !request.precedes_write() {
-        return Ok(());
+pub(super) fn check_override(write: &Write<'_>) -> Result<()> {
+    let providers = write.providers;
+    // `keyhost state` can encrypt a plan without any method for states.
+    if !matches!(write.destination, Destination::File(_)) {
+        providers.usual_decision(&TargetName::State)?;
     }
-    let providers = request.run.providers();
-    providers.usual_decision(&TargetName::State)?;
     providers.check_overridden_method()
 }
 
@@ -48,7 +49,6 @@ pub(super) fn check_backend(request: &KeyRequest<'_>) -> Result<()> {
     let backend = run.unit.site.backend_after_command();
     let encrypts_state = request.call.target == TargetName::State
         && run.effects.state.is_some()
-        && request.is_start()
         && !request.is_from_other_program();
     if encrypts_state && backend.receives_plaintext() {
         let kind = backend.kind.clone();

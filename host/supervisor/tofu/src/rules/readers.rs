@@ -2,7 +2,8 @@
 //!
 //! Every write encrypts for the readers in the checkout's configuration. From an outdated branch,
 //! it could lock out a new colleague or let a removed one back in. So the state's `stored` metadata
-//! is compared with that of the new key when `tofu` reads the state.
+//! is compared with that of the new key when the state is read.
+//! `rekey` and `keyhost state` may change the readers, but ask before they add one.
 //!
 //! Readers are age recipients, recovery keys and team members. A *generation* is one version of a
 //! team key's secret. Removing a reader or adding a recovery key starts a new one.
@@ -19,38 +20,66 @@ use keyhost_keys::state::StateEncryption;
 use keyhost_keys::state::drift::access_changes;
 use keyhost_providers::metadata::StoredMetadata;
 use keyhost_secrets::file;
-use keyhost_secrets::message::{Message, advice, command};
+use keyhost_secrets::message::{Message, advice, command, message};
 use keyhost_states::envelope::{Contents, Kind};
 use keyhost_team::error::TeamError;
-use keyhost_team::readers::Readers;
+use keyhost_team::readers::{Readers, confirm_readers};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use super::KeyRequest;
-use crate::agent::protocol::{DecryptionKeys, Role};
+use super::write::{Destination, New, Old, Write};
+use super::{KeyRequest, refuse};
+use crate::agent::protocol::DecryptionKeys;
 use crate::agent::run::{Run, Starter};
 use crate::state_resolution::backend::{Backend, MAXIMUM_STATE_SIZE};
 use crate::state_resolution::effects::{Effects, StateWrite};
 
-/// Refuses a rekey that drops a team's member or recovery key within one generation. A member who
-/// was added on another branch has the team's secret, so the rekey would only hide that access.
-pub(super) fn check_rekey(request: &KeyRequest<'_>) -> Result<()> {
-    let session = &request.run.session;
-    if !request.call.is_rekey || !session.has_team() {
-        return Ok(());
-    }
-    let Some((stored, writer)) = request.read_state() else {
+/// Refuses a write that drops a team's member or recovery key within one generation. A member who
+/// was added on another branch has the team's secret, so the write would only hide that access.
+pub(super) fn check_dropped_member(write: &Write<'_>) -> Result<()> {
+    let (Old::Encrypted { metadata, .. }, New::Key(provider)) = (write.old, &write.new) else {
         return Ok(());
     };
 
-    let new = session.prepare_key(&writer)?;
-    match Readers::of(stored)
-        .unlisted_readers(&Readers::of(&new))
-        .first()
-    {
+    // An ordinary write may drop a member whom the default branch lists. But people take the result of
+    // a rekey for the list of who has access.
+    let is_rekey = match write.destination {
+        Destination::Rekey(_) => true,
+        Destination::Tofu(request) if request.call.is_rekey => true,
+        Destination::Tofu(request) if !is_users_write(request) => return Ok(()),
+        _ => false,
+    };
+    let teams = write.providers.teams();
+    if !is_rekey {
+        return Ok(teams.check_dropped_readers(provider, metadata)?);
+    }
+    if teams.team_behind(provider).is_none() {
+        return Ok(());
+    }
+
+    let new = Readers::of(&write.new_metadata()?);
+    match Readers::of(metadata).unlisted_readers(&new).first() {
         Some(reader) => Err(TeamError::UnlistedReader(reader.clone()).into()),
         None => Ok(()),
     }
+}
+
+/// Asks before keyhost's own commands give further readers access to encrypted data.
+pub(super) fn confirm_added(write: &Write<'_>) -> Result<()> {
+    let Old::Encrypted { metadata, .. } = write.old else {
+        return Ok(());
+    };
+    // A state without keyhost's metadata is being adopted, and has had no list of readers.
+    if metadata.is_empty() && matches!(write.destination, Destination::Rekey(_)) {
+        return Ok(());
+    }
+
+    let new = Readers::of(&write.new_metadata()?);
+    Ok(confirm_readers(
+        write.providers.user(),
+        &Readers::of(metadata),
+        &new,
+    )?)
 }
 
 /// If keyhost has started a `tofu` that writes, that is `rekey`, possibly with `--migrate-to`. A program
@@ -59,16 +88,32 @@ fn may_change_readers(request: &KeyRequest<'_>) -> bool {
     request.run.starter == Starter::Keyhost || request.call.is_rekey
 }
 
-/// Refuses to store an encrypted state as plaintext, which everyone can read. `tofu` needs no key to
-/// write it, so the only sign is that a fallback decrypts the state.
-pub(super) fn check_decryption(request: &KeyRequest<'_>) -> Result<()> {
+/// Whether the user's command surely stores data. Its effects also include a write that it only
+/// offers, which its words alone do not show.
+fn is_users_write(request: &KeyRequest<'_>) -> bool {
+    let run = request.run;
+    !may_change_readers(request) && run.effects.stores_data() && run.caller.command.stores_data()
+}
+
+/// Refuses to store encrypted data as plaintext, which everyone can read. Only `rekey` and
+/// `state decrypt` may do that.
+pub(super) fn check_decryption(write: &Write<'_>) -> Result<()> {
+    match (write.destination, write.old, &write.new) {
+        (Destination::Tofu(request), _, New::Plaintext) => check_decryption_by_tofu(request),
+        (Destination::File(_), Old::Encrypted { .. }, New::Plaintext) => refuse(message!(
+            "refusing to change who can read the file",
+            cause = "it is encrypted, but the primary method is `unencrypted`",
+            help = "if you mean to decrypt it, use `{}`",
+            command!("state decrypt --in-place")
+        )),
+        _ => Ok(()),
+    }
+}
+
+/// `tofu` needs no key to write plaintext, so the only sign is that a fallback decrypts the state.
+fn check_decryption_by_tofu(request: &KeyRequest<'_>) -> Result<()> {
     let KeyRequest { run, call, .. } = *request;
-    let decrypts = request.stored.is_some() || matches!(call.role, Role::Decrypt);
-    if !decrypts
-        || !run.effects.stores_data()
-        || may_change_readers(request)
-        || !request.is_for_state()
-    {
+    if !run.effects.stores_data() || may_change_readers(request) || !request.is_for_state() {
         return Ok(());
     }
 
@@ -76,7 +121,7 @@ pub(super) fn check_decryption(request: &KeyRequest<'_>) -> Result<()> {
     // another configuration's or a recovery identity, if the call allows more than the usual keys.
     let decision = run.providers().usual_decision(&TargetName::State)?;
     let has_key = decision.own_providers().next().is_some() || call.keys != DecryptionKeys::Usual;
-    if !decision.writer().is_plaintext() || !has_key {
+    if !has_key {
         return Ok(());
     }
 
@@ -89,7 +134,7 @@ pub(super) fn check_decryption(request: &KeyRequest<'_>) -> Result<()> {
 
 /// Refuses a command that would store the state for other readers, or with another context. A saved
 /// plan counts, because it contains the state.
-pub(super) fn check_write(request: &KeyRequest<'_>) -> Result<()> {
+pub(super) fn check_change(request: &KeyRequest<'_>) -> Result<()> {
     if may_change_readers(request) {
         return Ok(());
     }
@@ -97,20 +142,14 @@ pub(super) fn check_write(request: &KeyRequest<'_>) -> Result<()> {
         return Ok(());
     };
 
-    // The effects include a write that the command only offers, which its words alone do not show.
-    let run = request.run;
-    if run.effects.stores_data() && run.caller.command.stores_data() {
-        check_certain_write(run, stored, &writer)
+    if is_users_write(request) {
+        check_certain_write(request.run, stored, &writer)
     } else {
-        check_offered_copy(run, stored, &writer)
+        check_offered_copy(request.run, stored, &writer)
     }
 }
 
 fn check_certain_write(run: &Run, stored: &StoredMetadata, writer: &Address) -> Result<()> {
-    run.providers()
-        .teams()
-        .check_dropped_readers(writer, stored)?;
-
     let changes = changes_by_write(run, stored, writer)?;
     if changes.is_empty() {
         return Ok(());

@@ -15,7 +15,8 @@ use keyhost_secrets::message::message;
 
 use super::direct_outputs::check_direct_outputs;
 use super::plaintext::module_encrypts_state;
-use super::{KeyRequest, admit, refuse};
+use super::write::Write;
+use super::{KeyRequest, check, refuse};
 use crate::agent::Agent;
 use crate::agent::invocation::{Invocation, Mode};
 use crate::agent::protocol::{Call, Role};
@@ -48,12 +49,12 @@ pub fn check_unprotected(invocation: &Invocation, agent: &Agent) -> Result<()> {
     match invocation.mode {
         // The shim gets no settings, so it starts an `exec` of its own, which makes these checks.
         Mode::ReadWrite if is_left_to_shim() => Ok(()),
-        // This `tofu` may request no key, so a probe is admitted in its place.
+        // This `tofu` may request no key, so a probe is checked in its place.
         Mode::ReadWrite if !encrypts => {
             let call = &Call::new(TargetName::State, Role::Probe);
             let caller = agent.caller(&module).running(command.clone());
             let run = &Run::new(agent, agent.resolver.lookup.clone(), unit, caller, call);
-            admit(agent, run, call, None).map(drop)
+            check(&Write::of_tofu(&KeyRequest::new(agent, run, call, None)))
         }
         // `tofu` gets the variable that forbids direct outputs from `exec`, even if Terragrunt lacks it.
         Mode::ReadWrite if command.uses_other_states() => {
@@ -77,7 +78,6 @@ pub(super) fn check_named_config(request: &KeyRequest<'_>) -> Result<()> {
     };
     let may_write_plaintext = !run.lookup.searches_for_configs
         && run.starter == Starter::User
-        && request.precedes_write()
         && !request.is_from_other_program()
         && is_plaintext()
         && !module_encrypts_state(request.agent, &run.unit);

@@ -102,8 +102,7 @@ fn probe(comparison: &Comparison<'_>, module: &Path, address: &Address) -> Optio
     };
     let decrypt = || {
         providers
-            .supplier()
-            .shared_decryption_key(address, &plan.metadata)
+            .configured_key(address, &plan.metadata)
             .map(DecryptionKey::from)
     };
     match decrypt() {
@@ -116,6 +115,7 @@ fn probe(comparison: &Comparison<'_>, module: &Path, address: &Address) -> Optio
         // The failure points to another key only if keyhost can use its own key at all. KMS may have
         // been unavailable until it showed that, so a second attempt decides.
         Err(_) => {
+            #[expect(clippy::disallowed_methods, reason = "the key is discarded")]
             providers.new_key(address).ok()?;
             Some(decrypt().is_ok())
         }

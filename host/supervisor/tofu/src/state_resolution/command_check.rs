@@ -18,16 +18,14 @@ use keyhost_keys::error::{Result, UnitError};
 use super::caller::Caller;
 use super::command_line::TWO_READINGS;
 use super::lookup::Lookup;
+use super::resolver::Unit;
 use super::site::Site;
 use super::state_paths::{StatePaths, Subject};
 
-/// Checks that the caller's command writes only states that have the key of `config` for `site`.
-pub(crate) fn check_command(
-    lookup: &Lookup,
-    config: &Config,
-    site: &Site,
-    caller: &Caller,
-) -> Result<()> {
+/// Checks that the caller's command writes only states that have the key of `unit`.
+pub(crate) fn check_command(lookup: &Lookup, unit: &Unit, caller: &Caller) -> Result<()> {
+    let config = &unit.loaded.config;
+    let site = &unit.site;
     check_reading(lookup, config, site, caller)?;
 
     let Some(command) = caller.command.other_reading() else {

@@ -24,7 +24,6 @@ use keyhost_keys::error::Result;
 use parking_lot::Mutex;
 
 use super::caller::Caller;
-use super::command_check::check_command;
 use super::fallback;
 use super::loader::{Loaded, Loader};
 use super::lookup::{Lookup, Origin};
@@ -57,13 +56,10 @@ impl Resolver {
         registered.map_or_else(|| Site::of(lookup, caller), Ok)
     }
 
-    /// Finds the state that the caller works on, and its configuration. Refuses a command that could
-    /// write a state that has another key.
+    /// Finds the state that the caller works on, and its configuration.
     pub(crate) fn resolve(&self, lookup: &Lookup, caller: &Caller) -> Result<Unit> {
         let state = self.identify(lookup, caller)?;
-        let unit = self.load(lookup, state)?;
-        check_command(lookup, &unit.loaded.config, &unit.site, caller)?;
-        Ok(unit)
+        self.load(lookup, state)
     }
 
     /// The state that the caller's directory and arguments select.

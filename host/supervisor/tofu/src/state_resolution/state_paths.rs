@@ -27,15 +27,12 @@ use super::site::{ModuleInputs, Site, StateVariables};
 use super::tree::Listing;
 
 /// The local backends of a repository's modules.
-pub struct StatePaths {
+pub(crate) struct StatePaths {
     lookup: Lookup,
     /// See [`local_sites`].
     sites: Vec<Site>,
     /// The positions in `sites`, by each of their [`known_paths`].
     index: BTreeMap<PathBuf, Vec<usize>>,
-    /// Whether the command writes more than one file. `key_check/own_command.rs` then assumes that
-    /// they may belong to several workspaces or locations.
-    pub(crate) has_several_files: bool,
 }
 
 /// A state that must have another key than the one that is about to encrypt it.
@@ -65,7 +62,7 @@ impl Subject {
 
 impl StatePaths {
     /// For a command that found the configuration `config`, and writes `files`.
-    pub fn new(config: &Path, files: &[PathBuf]) -> Self {
+    pub(crate) fn new(config: &Path, files: &[PathBuf]) -> Self {
         Self::read(&Lookup::searching_from(config), files)
     }
 
@@ -102,7 +99,6 @@ impl StatePaths {
             sites,
             index,
             lookup: lookup.clone(),
-            has_several_files: files.len() > 1,
         }
     }
 
@@ -110,7 +106,7 @@ impl StatePaths {
     ///
     /// # Errors
     /// If the file is a state or a state's backup, and that state has another key.
-    pub fn check_write(&self, file: &Path, config: &Config, workspace: &str) -> Result<()> {
+    pub(crate) fn check_write(&self, file: &Path, config: &Config, workspace: &str) -> Result<()> {
         let Some(mismatch) = self.mismatch(file, config, workspace)? else {
             return Ok(());
         };
@@ -140,7 +136,7 @@ impl StatePaths {
     }
 
     /// The module whose state or backup a file is.
-    pub fn module_of(&self, file: &Path) -> Option<&Path> {
+    pub(crate) fn module_of(&self, file: &Path) -> Option<&Path> {
         self.owners(file).next().map(|(site, _)| &*site.working)
     }
 

@@ -193,7 +193,7 @@ fn unreadable(path: &Path, error: &io::Error) -> Message {
 }
 
 /// Names the key file that an encrypted `file` needs, if the states of `providers` have another key.
-pub fn other_owner(providers: &KeyProviders<'_>, file: &Path) -> Option<Message> {
+pub(crate) fn other_owner(providers: &KeyProviders<'_>, file: &Path) -> Option<Message> {
     let generation = GenerationRef::of(&file_metadata(file)?)?;
     let has_generation = |path: &Path| {
         let contents = KeyFile::read(path).ok()?.contents;

@@ -1,6 +1,11 @@
 //! Tests of the key file's parser, and of the rules that only a writer who knows a secret can
 //! break. They write the file directly, because `keyhost team` refuses such changes.
 
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the tests get keys as an embedder does"
+)]
+
 mod checkout;
 mod configuration;
 mod histories;

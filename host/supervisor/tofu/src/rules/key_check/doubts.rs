@@ -48,6 +48,7 @@ pub(super) struct Doubt {
     pub(super) message: Message,
 }
 
+#[derive(Default)]
 pub(super) struct Doubts {
     list: Vec<Doubt>,
     module: PathBuf,

@@ -39,6 +39,7 @@ use crate::encryption::Encryption;
 use crate::rules::KeyRequest;
 use crate::rules::plan_location::saved_plan;
 use crate::rules::readers::StateContents;
+use crate::rules::write::{Destination, Old, OldKey, Write};
 use crate::runner::messages::find_state;
 use crate::runner::module::Module;
 use crate::runner::{Launch, Runner};
@@ -148,6 +149,23 @@ pub(crate) enum OtherKey {
     Unknown,
 }
 
+/// What the data that `rekey` or `keyhost state` replaces shows about the new key.
+pub(super) fn of_old_data(write: &Write<'_>) -> Result<Proof> {
+    let Old::Encrypted { metadata, key } = write.old else {
+        return Ok(Proof::Unconfirmed);
+    };
+    let has_key = match (key, write.destination) {
+        (OldKey::Untested, Destination::File(file)) => (file.has_configured_key)(),
+        _ => key == OldKey::Configured,
+    };
+    if !has_key {
+        return Ok(Proof::Unconfirmed);
+    }
+
+    let changes = access_changes(metadata, &write.new_metadata()?);
+    Ok(Proof::for_write(write.providers, &changes))
+}
+
 /// What the saved plan that `tofu` applies shows about the keys at `addresses`.
 ///
 /// `tofu apply PLAN` does not show its variables. But they were known when the plan was saved, and
@@ -205,14 +223,13 @@ fn plan_changes(
     let primary = &providers.config().target(&TargetName::Plan)?.methods[0].method;
     let find = |address: &Address| {
         providers
-            .supplier()
-            .shared_decryption_key(address, &stored)
+            .configured_key(address, &stored)
             .map(DecryptionKey::from)
     };
     method::open(providers.config(), primary, &mut plan.encrypted_data, &find)?;
 
-    let new = providers.session_key(address)?;
-    Ok(access_changes(&stored, &new.metadata))
+    let new = providers.new_metadata(address)?;
+    Ok(access_changes(&stored, &new))
 }
 
 /// What the state shows about the key of a command. This runs `tofu state pull`.

@@ -28,45 +28,22 @@ use crate::state_resolution::unreadable::Unreadable;
 /// one. That holds even if it encrypts nothing, and so calls only a probe or a fallback.
 pub(crate) fn check_hidden_values(request: &KeyRequest<'_>) -> Result<()> {
     let run = request.run;
-    let may_be_first =
-        request.is_start() || matches!(request.call.role, Role::Probe | Role::Read { .. });
     match &run.caller.environment {
-        Some(theirs) if may_be_first => check_hidden(
+        Some(theirs) => check_hidden(
             request.agent,
             &run.unit.site.working,
             &run.caller.command,
             theirs,
         ),
-        _ => Ok(()),
+        None => Ok(()),
     }
-}
-
-/// Refuses a key from a supplied secret that may be meant for another configuration.
-pub(crate) fn check_given_secrets(request: &KeyRequest<'_>) -> Result<()> {
-    let KeyRequest { run, call, .. } = *request;
-    let provider = match &call.role {
-        Role::Write { .. } => run.providers().writer_of(&call.target),
-        // This check searches the repository, and a block's process cannot keep the result.
-        Role::Block(address) if request.precedes_write() || run.effects.may_create => {
-            Some(address.clone())
-        }
-        _ => None,
-    };
-    provider.map_or(Ok(()), |address| {
-        request.agent.check_given_secrets(&run.session, &address)
-    })
 }
 
 /// Refuses the command if `tofu` may select other keys, or the checkout lacks a removal.
 pub(crate) fn check_key(request: &KeyRequest<'_>) -> Result<()> {
     let KeyRequest { agent, run, .. } = *request;
-    // Without an environment, there is no `tofu` to compare with. `rekey` uses `own_command` then.
-    let Some(theirs) = run
-        .caller
-        .environment
-        .as_ref()
-        .filter(|_| request.is_start())
-    else {
+    // Without an environment, there is no `tofu` to compare with.
+    let Some(theirs) = &run.caller.environment else {
         return Ok(());
     };
 

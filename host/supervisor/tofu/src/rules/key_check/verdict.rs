@@ -65,6 +65,11 @@ pub(super) fn judge(
     }
 }
 
+/// Like [`judge`], for keyhost's own commands. They apply no plan, and have read the state already.
+pub(super) fn judge_without_plan(doubts: &Doubts, action: Action, state: Proof) -> Result<()> {
+    judge(doubts, action, || Proof::Absent.into(), || state.into())
+}
+
 fn refuse(message: Message) -> Result<()> {
     Err(UnitError::DifferentInputs(message).into())
 }

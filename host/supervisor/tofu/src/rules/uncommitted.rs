@@ -5,20 +5,19 @@
 //! a recovery key or a member's public key can recover them.
 
 use keyhost_config::paths::{canonical, shown};
-use keyhost_config::reference::Address;
 use keyhost_git as git;
 use keyhost_keys::error::{Result, refused};
-use keyhost_keys::key_provider::KeyProviders;
 use keyhost_secrets::message::{Rule, message};
 use keyhost_team::file::KeyFile;
 
-/// Fails if no public key could recover what the provider at `address` encrypts, and its generation
-/// is on no remote branch. In a repository without a remote, a commit is enough.
-pub(super) fn require_saved_generation(
-    providers: &KeyProviders<'_>,
-    address: &Address,
-) -> Result<()> {
-    let Some(team) = providers.teams().unrecoverable_team(address) else {
+use super::write::{RekeyedState, Write};
+
+/// Fails if no public key could recover what the new key encrypts, and its generation is on no remote
+/// branch. In a repository without a remote, a commit is enough.
+pub(super) fn check_generation(write: &Write<'_>, _: &RekeyedState<'_>) -> Result<()> {
+    let teams = write.providers.teams();
+    let address = write.new.provider();
+    let Some(team) = address.and_then(|address| teams.unrecoverable_team(address)) else {
         return Ok(());
     };
     let path = canonical(&team.block.path);

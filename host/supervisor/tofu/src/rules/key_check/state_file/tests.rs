@@ -1,6 +1,7 @@
 //! Which rewrites keyhost refuses, given its doubts and what the state shows.
 
-use super::{Coverage, Rewrite, StoredMetadata};
+use super::{Action, Comparison, Coverage, Rewrite, UsualApply, collect, judge_without_plan};
+use crate::rules::key_check::proof::Proof;
 use crate::rules::key_check::verdict::tests::Verdict::{Allowed, Refused};
 use crate::rules::key_check::verdict::tests::{OPAQUE, PBKDF2, Setup, Verdict};
 use Change::{FirstKey, OtherContext, SameKey};
@@ -34,18 +35,16 @@ const FILES: [(&str, &str, Change, [Verdict; 2]); 14] = [
 
 #[test]
 fn a_variable_gives_a_file_another_key_only_if_it_is_passed_for_that_file() {
-    let [dev, prod] = ["dev", "prod"].map(|context| {
-        let entry = format!(r#"{{"associated_data":"{context}"}}"#);
-        StoredMetadata::from([("key_provider.openbao.main".to_owned(), entry)])
-    });
-
     for (provider, inputs, change, expected) in FILES {
-        let metadata = match change {
-            FirstKey => None,
-            SameKey => Some((&prod, &prod)),
-            OtherContext => Some((&prod, &dev)),
-        };
         let setup = Setup::new(provider, inputs);
+        let providers = setup.providers();
+        let comparison = Comparison::within(&providers, &setup.environment);
+        let apply = UsualApply::new(comparison, setup.module());
+        let proof = match change {
+            FirstKey => Proof::Unconfirmed,
+            SameKey => Proof::for_write(&providers, &[]),
+            OtherContext => Proof::OtherReaders,
+        };
 
         let verdicts = [false, true].map(|has_other_locations| {
             let rewrite = Rewrite {
@@ -56,15 +55,8 @@ fn a_variable_gives_a_file_another_key_only_if_it_is_passed_for_that_file() {
                 },
                 workspace: None,
             };
-            let providers = setup.providers();
-            Verdict::of(&super::check_file(
-                &providers,
-                &setup.environment,
-                setup.module(),
-                &rewrite,
-                false,
-                metadata,
-            ))
+            let doubts = collect(&apply, setup.module(), &rewrite, false);
+            Verdict::of(&judge_without_plan(&doubts, Action::Rewrites, proof))
         });
         assert_eq!(verdicts, expected, "{inputs} {change:?}, with {provider}");
     }
