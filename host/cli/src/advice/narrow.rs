@@ -169,6 +169,17 @@ impl CommandContext {
         self
     }
 
+    /// The running command's advice with the `TF_WORKSPACE` of this one, if that is another.
+    pub(crate) fn with_only_workspace(&self) -> Option<Self> {
+        let name = self.environment.values.get(WORKSPACE)?;
+        let mut advice = super::current();
+        let earlier = advice
+            .environment
+            .values
+            .insert(WORKSPACE.into(), name.clone());
+        (earlier.as_ref() != Some(name)).then_some(advice)
+    }
+
     /// Leaves `TF_WORKSPACE` for the user to fill in, as after a script that used several.
     pub(crate) fn in_unknown_workspace(mut self) -> Self {
         self.environment.is_workspace_unknown = true;

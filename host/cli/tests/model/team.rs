@@ -7,7 +7,8 @@
 //! 4. A state of a newer, forked or retired generation is refused, and its bytes are unchanged.
 //! 5. Once a state has been written after a removal, the removed person never reads it again.
 //! 6. A planted state is refused and fails `status --check`. The exception is a former member's
-//!    forgery before `retire`, which only fails `status --check`.
+//!    forgery before `retire`, which only fails `status --check`. That check fails for as long as
+//!    such a forgery is possible.
 //! 7. `retire` succeeds if and only if every state of its key file is on the current generation
 //!    and lists no member who is missing from that file, and each of its modules has a state.
 //! 8. A merged key file has the secrets, removals and retirements of both sides, and accepts no

@@ -70,6 +70,8 @@ pub enum Kind {
     MemberVersion,
     /// Another key file shares a team's secret, or a revert has brought back a retired one.
     Exposure,
+    /// A key file accepts a generation that a removed member knows.
+    UnretiredRemoval,
     /// A passphrase or a private key is in Git, or Git cannot say.
     SecretInGit,
     /// A file beside the states is an unencrypted state or plan, or cannot be examined.
@@ -121,6 +123,9 @@ impl Kind {
                 CheckingCommand::Status | CheckingCommand::Without | CheckingCommand::Retire
             ),
             Self::MemberVersion | Self::Exposure | Self::File | Self::Guard => is_check,
+            // The removal has to be committed before the retirement. A proof about one person has
+            // its own test of the generations that they know.
+            Self::UnretiredRemoval => check == CheckingCommand::Status,
             // These concern one user's setup, and not the states.
             Self::SecretInGit | Self::Trial => check == CheckingCommand::Doctor,
             Self::Note => false,

@@ -59,6 +59,7 @@ use super::state_resolution::backend::describe_truncated;
 use super::state_resolution::neighbour;
 use super::state_resolution::passed_over::PassedOver;
 use super::state_resolution::resolver::Unit;
+use super::team_commands::unretired_removal;
 
 /// The encryption of one state.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -210,9 +211,12 @@ impl Module<'_> {
         }
         if let Some(address) = providers.teams().team_of(&TargetName::State)
             && let Ok(team) = providers.teams().load(&address)
-            && let Some(message) = providers.teams().undone_retirement(&team.block)
         {
-            found.push(Finding::new(Kind::Exposure, "team", message));
+            // The remedy for a reverted retirement is to restore it, and not to repeat it.
+            found.extend(match providers.teams().undone_retirement(&team.block) {
+                Some(message) => Some(Finding::new(Kind::Exposure, "team", message)),
+                None => unretired_removal(&team),
+            });
         }
         // The `rekey` that an outdated state needs covers its backups too.
         if status.method.is_some() && status.problems.is_empty() {

@@ -20,6 +20,7 @@ mod sharing;
 mod sops;
 mod summary;
 mod unreached;
+mod unretired;
 mod var_files;
 mod verify;
 
@@ -59,6 +60,7 @@ pub use setup::{Setup, consequences, is_convertible, passphrases};
 pub use sops::{SopsFile, SopsMembers};
 pub use summary::{GenerationSummary, KeySummary, Summary};
 pub use unreached::{CONFIRM_UNEXAMINED, unlocated_lines};
+pub(crate) use unretired::unretired_removal;
 
 /// The key file of a `key_provider "team"` block.
 pub struct TeamKey<'a> {

@@ -13,7 +13,7 @@ use std::path::PathBuf;
 
 use keyhost_secrets::message::{Advice, Message, Rule, advice, command, message};
 use keyhost_tofu as tofu;
-use keyhost_tofu::findings::{CheckingCommand, Finding, Kind, ignored_guards};
+use keyhost_tofu::findings::{CheckingCommand, Detail, Finding, Kind, ignored_guards};
 use keyhost_tofu::team_commands::{Exposures, recovery_advice};
 use keyhost_tofu::{is_only_undecryptable, is_retired, needs_rekey};
 
@@ -67,7 +67,8 @@ impl Summary {
     ) {
         self.modules.push(place.directory.to_owned());
         self.has_state |= status.exists;
-        self.extend(status.findings());
+        let findings = status.findings().into_iter();
+        self.extend(findings.map(|finding| aimed(finding, advice)).collect());
         if let Some(team) = &status.team {
             self.key_versions.add(&team.member_versions, advice);
             if !team.accepted.is_empty() {
@@ -137,7 +138,7 @@ impl Summary {
         check: CheckingCommand,
         errors: &[Error],
     ) -> Result<()> {
-        self.print_notes();
+        self.print_notes(check);
         // An error is likely to have named the same unreadable path.
         if errors.is_empty() {
             for message in &self.omissions {
@@ -179,7 +180,7 @@ impl Summary {
             for message in wording.messages(finding) {
                 if finding.kind.fails(check) {
                     problems.push(message.under(Rule::Unchecked));
-                } else {
+                } else if finding.kind != Kind::UnretiredRemoval {
                     stderr::note(&format!("note: {}", message.summary()));
                 }
             }
@@ -199,8 +200,12 @@ impl Summary {
     }
 
     /// Prints the advice that never fails the command.
-    fn print_notes(&self) {
+    fn print_notes(&self, check: CheckingCommand) {
         for (file, advice) in &self.unretired {
+            if self.ends_with_retirement_of(file, check) {
+                continue;
+            }
+
             let advice = advice.clone().among_commands(self.command_count());
             let retire = advice.command(&command!("team retire"));
             stderr::note(&format!(
@@ -208,6 +213,16 @@ impl Summary {
             ));
         }
         self.key_versions.note_unchecked(self.command_count());
+    }
+
+    /// Whether the command's error advises `team retire` for a key file, which then needs no note.
+    /// An error about outdated states would take its place.
+    fn ends_with_retirement_of(&self, file: &str, check: CheckingCommand) -> bool {
+        let is_own =
+            |finding: &Finding| finding.kind == Kind::UnretiredRemoval && finding.subject == file;
+        Kind::UnretiredRemoval.fails(check)
+            && self.outdated.count == 0
+            && self.others.iter().any(is_own)
     }
 
     /// Why `--check` or a recovery drill fails. Only the first reason is returned. A drill's come
@@ -282,6 +297,24 @@ impl Summary {
         }
         Some(message)
     }
+}
+
+/// Makes the command in a state's finding act on that state's key file, which `advice` selects.
+fn aimed(mut finding: Finding, advice: &CommandContext) -> Finding {
+    let advice = match finding.kind {
+        Kind::UnretiredRemoval => Some(advice.clone()),
+        // `init` finds every configuration, but cannot know the workspaces in a remote backend.
+        Kind::List => advice.with_only_workspace(),
+        _ => None,
+    };
+    if let Some(advice) = advice
+        && let Detail::Message(message) = &mut finding.detail
+    {
+        // Other key files may get a command too, so each must leave the shell in its directory.
+        let complete = |help: Advice| help.render(|plain| advice.script_line(plain)).into();
+        *message = message.clone().map_advice(complete);
+    }
+    finding
 }
 
 /// The states that have a problem of their own, rather than one of a key file or a fallback. A

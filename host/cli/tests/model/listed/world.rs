@@ -257,9 +257,16 @@ impl World {
                 FalsePass,
                 "the command passed, but Bob decrypts {readable:?}"
             );
+            // The check also fails until `team retire` has run.
+            let is_unlocated = self.transcript.says("cannot locate a listed state");
+            let is_unretired = self.transcript.says("that a former member knows");
             ensure!(
                 has_passed
-                    || !readable.is_empty() && self.transcript.says("cannot locate a listed state"),
+                    || if is_unlocated {
+                        !readable.is_empty()
+                    } else {
+                        is_unretired && readable.is_empty()
+                    },
                 UnexpectedFailure,
                 "the command failed, but not for a location that is still undeclared"
             );

@@ -63,6 +63,14 @@ impl KeyFile {
         self.generations.difference(&self.retired).copied()
     }
 
+    /// Whether a former member, recovery key or passphrase may know an accepted generation.
+    pub(crate) fn has_unretired_removal(&self) -> bool {
+        let mut removals = self.removals.iter();
+        removals.any(|((_, name), known)| {
+            !self.names().contains(name) && self.accepted().any(|it| known.contains(&it))
+        })
+    }
+
     pub(crate) fn passphrase(&self) -> Option<Name> {
         self.members
             .iter()

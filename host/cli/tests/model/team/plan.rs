@@ -186,7 +186,12 @@ impl Planner {
             return;
         }
         self.check_access(checkout);
-        let refusal = self.model.obstacles(checkout).next();
+        let is_unretired = self
+            .model
+            .files(checkout)
+            .any(|file| file.has_unretired_removal());
+        let obstacle = self.model.obstacles(checkout).next();
+        let refusal = obstacle.or(is_unretired.then_some(Refusal::Unretired));
         self.push(operator(checkout), Action::Status, refusal);
     }
 }

@@ -40,6 +40,8 @@ pub(crate) enum Refusal {
     Absent,
     /// For `retire` and `--without`: a line's location is empty, and nobody has confirmed that.
     Unreached,
+    /// For `status --check`: a key file accepts a generation that a removed holder knows.
+    Unretired,
     /// For `--without`: the person may be able to read or forge a state.
     Access,
 }
@@ -92,6 +94,7 @@ impl Cause for Refusal {
             Self::Diverged => &["is not a valid update of the base key file"],
             Self::Absent => &["its backend is local, and this checkout lacks"],
             Self::Unreached => &["no state was examined in a location of"],
+            Self::Unretired => &["still accepts a generation that a former member knows"],
             Self::Access => &["still has access"],
         }
     }
