@@ -17,7 +17,7 @@ use keyhost_http::Response;
 use keyhost_providers::native::{
     self, Error, KeyProvider, NewKey, Result, Settings, if_unavailable,
 };
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, Need, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text::sanitize;
 use serde::de::DeserializeOwned;
@@ -153,7 +153,7 @@ impl AwsKms {
                 cause = refusal.to_string(),
                 help = "allow that action in the IAM policy and the key policy"
             );
-            Error::AccessDenied(message)
+            Error::AccessDenied(message.needing(Need::Permission))
         } else {
             let message = message!(
                 "{service} refused kms:{action} for {key}",

@@ -12,7 +12,7 @@ use base64::engine::general_purpose::STANDARD;
 use keyhost_http::{Response, StatusCode};
 use keyhost_policy::descriptor::{Attribute, AttributeType};
 use keyhost_providers::native::{self, Error, KeyProvider, NewKey, Result, Settings};
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, Need, message};
 use keyhost_secrets::secret::Secret;
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
@@ -257,6 +257,10 @@ impl KeyProvider for OpenBao {
 
     fn has_credentials(&self) -> bool {
         self.server.has_credentials()
+    }
+
+    fn is_denial(&self, failure: &Message) -> bool {
+        failure.needs(Need::Login) && self.server.accepts_token().unwrap_or(false)
     }
 
     fn may_prompt(&self) -> bool {

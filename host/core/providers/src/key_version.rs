@@ -16,7 +16,7 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use keyhost_config::reference::Address;
-use keyhost_secrets::message::Explain;
+use keyhost_secrets::message::{Explain, Message, message};
 use serde_json::Value;
 
 use super::class::Class;
@@ -145,11 +145,11 @@ pub enum Unchecked {
     /// A request could prompt the user.
     #[error("its credentials come from a command, which may prompt")]
     MayPrompt,
-    /// The block cannot be configured here, or the request failed for lack of credentials. Holds the
-    /// summary of the error.
+    /// The block cannot be configured here, or this user has no credentials that may use its key.
+    /// Holds the summary of the error.
     #[error("{0}")]
     NoCredentials(String),
-    /// The request failed although this user has credentials, so the check fails too.
+    /// The request failed although it should work for this user, so the check fails too.
     #[error("{0}")]
     Failed(String),
 }
@@ -202,7 +202,8 @@ pub fn silent_provider(
 /// that this user can reach the KMS, so the request then needs no [`DEADLINE`].
 fn ask(provider: Arc<NativeProvider>) -> Result<String, Unchecked> {
     if provider.has_answered.load(Ordering::Relaxed) {
-        return version_of_new_key(&provider).map_err(Unchecked::Failed);
+        return version_of_new_key(&provider)
+            .map_err(|failure| Unchecked::Failed(failure.summary().to_owned()));
     }
 
     // A request cannot be cancelled, so it gets a thread that can be left behind.
@@ -225,15 +226,17 @@ fn ask(provider: Arc<NativeProvider>) -> Result<String, Unchecked> {
         Err(_) => None,
     };
     let timed_out = || {
-        format!(
+        message!(
             "the KMS did not answer within {} seconds",
             DEADLINE.as_secs()
         )
     };
     response
         .unwrap_or_else(|| Err(timed_out()))
-        .map_err(|reason| {
-            if provider.inner.has_credentials() {
+        .map_err(|failure| {
+            let reason = failure.summary().to_owned();
+            // A colleague may have a login to the service for other work.
+            if provider.inner.has_credentials() && !provider.inner.is_denial(&failure) {
                 Unchecked::Failed(reason)
             } else {
                 Unchecked::NoCredentials(reason)
@@ -242,14 +245,11 @@ fn ask(provider: Arc<NativeProvider>) -> Result<String, Unchecked> {
 }
 
 /// The key is discarded, so it needs no round-trip check.
-fn version_of_new_key(provider: &NativeProvider) -> Result<String, String> {
-    let new = provider
-        .inner
-        .new_key()
-        .map_err(|error| error.explain().summary().to_owned())?;
+fn version_of_new_key(provider: &NativeProvider) -> Result<String, Message> {
+    let new = provider.inner.new_key().map_err(|error| error.explain())?;
     KeyVersion::of(&new.metadata, Some(Class::Kms))
         .recorded()
-        .ok_or_else(|| "the KMS did not name its key version".to_owned())
+        .ok_or_else(|| message!("the KMS did not name its key version"))
 }
 
 #[cfg(test)]

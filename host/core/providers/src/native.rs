@@ -28,6 +28,14 @@ pub fn needing_login(message: Message) -> Message {
         .needing(Need::Login)
 }
 
+/// Marks the message for a response whose `status` is 403. Any other message is unchanged.
+pub fn if_forbidden(message: Message, status: u16) -> Message {
+    if status != 403 {
+        return message;
+    }
+    message.needing(Need::Permission)
+}
+
 /// Advice for HTTP 429 and for a server error.
 pub const TRY_LATER: &str = "the service is overloaded or unavailable; try again later, or read states with a recovery key and `--recovery-identity FILE`; see docs/states/recovery.md#the-key-service-is-down";
 
@@ -129,6 +137,13 @@ pub trait KeyProvider: Send + Sync {
     #[doc(hidden)]
     fn has_credentials(&self) -> bool {
         false
+    }
+
+    /// Whether `failure` means that the service accepts this user's login, but does not let it use
+    /// the key. This may send a request.
+    #[doc(hidden)]
+    fn is_denial(&self, failure: &Message) -> bool {
+        failure.needs(Need::Permission)
     }
 
     /// After [`Error::AccessDenied`], whether one of the user's private keys could not be used, for

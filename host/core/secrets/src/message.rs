@@ -46,6 +46,8 @@ struct Parts {
 pub enum Need {
     /// A login is missing, has expired or was rejected.
     Login,
+    /// A service has forbidden the request to this user.
+    Permission,
     /// A prompt on the terminal might have prevented the failure.
     Terminal,
     /// A service responded that it is sealed, overloaded or broken, so a later attempt may work.

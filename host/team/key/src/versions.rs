@@ -47,7 +47,7 @@ pub struct MemberVersion {
     #[serde(skip)]
     pub has_changed_block: bool,
     /// Whether the KMS did not tell a user who has credentials, as when it is sealed or the login has
-    /// expired. That fails a check, whereas absent credentials do not.
+    /// expired. That fails a check, whereas absent credentials or permissions do not.
     #[serde(skip)]
     pub has_failed: bool,
 }

@@ -19,7 +19,7 @@ use aws_sdk_sts::types::{self, PolicyDescriptorType, Tag};
 use keyhost_policy::duration;
 use keyhost_providers::native::files::read_credential;
 use keyhost_providers::native::{Error, Result, Settings};
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Message, Need, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use serde::Deserialize;
@@ -294,8 +294,8 @@ where
     };
     let reason = shown_text::sanitize(&reason);
     let message = message!("{who} cannot assume {arn}", cause = reason);
-    Error::Failed(login::if_rejected(
-        message,
-        error.code().unwrap_or_default(),
-    ))
+    Error::Failed(match error.code().unwrap_or_default() {
+        "AccessDenied" => message.needing(Need::Permission),
+        code => login::if_rejected(message, code),
+    })
 }

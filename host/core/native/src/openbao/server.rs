@@ -108,10 +108,28 @@ impl Server {
         self.has_login || self.may_be_proxied.load(Ordering::Relaxed)
     }
 
+    /// Whether the server knows the current token. It answers 403 both for an expired token and for
+    /// one that lacks a policy, so only this request tells them apart.
+    pub(super) fn accepts_token(&self) -> Result<bool> {
+        let token = match &self.login {
+            // A proxy may add its own.
+            Login::Anonymous => None,
+            Login::Token(token, _) => Some(token.clone()),
+            Login::TokenFile(path) => Some(read_credential(path)?),
+            Login::Role(_) => self.issued.lock().last().cloned(),
+        };
+
+        let mut request = self.request(Request::get, "auth/token/lookup-self")?;
+        if let Some(token) = &token {
+            request = request.secret_header(TOKEN_HEADER, token)?;
+        }
+        Ok(self.client.send(&request)?.status.is_success())
+    }
+
     /// Posts `body`, which must hold no secret, and returns the response whatever its status.
     pub(super) fn post(&self, path: &str, body: &Value) -> Result<Response> {
         let request = self
-            .request(path)?
+            .request(Request::post, path)?
             .header("Content-Type", "application/json")?
             .body(body.to_string());
         let send = |token: &Secret| {
@@ -181,7 +199,7 @@ impl Server {
         }
 
         let path = format!("auth/{}/login", role.mount);
-        let request = role.authenticate(self.request(&path)?)?;
+        let request = role.authenticate(self.request(Request::post, &path)?)?;
         let response = self.client.send(&request)?;
         if !response.status.is_success() {
             let identity = self.login.identity();
@@ -200,13 +218,17 @@ impl Server {
         Ok(token)
     }
 
-    fn request(&self, path: &str) -> Result<Request> {
+    fn request(
+        &self,
+        method: fn(&str) -> keyhost_http::Result<Request>,
+        path: &str,
+    ) -> Result<Request> {
         let segments = path
             .split('/')
             .filter(|segment| !segment.is_empty())
             .map(path_segment)
             .collect::<keyhost_http::Result<Vec<_>>>()?;
-        let request = Request::post(&format!("{}/v1/{}", self.base_url, segments.join("/")))?
+        let request = method(&format!("{}/v1/{}", self.base_url, segments.join("/")))?
             .header("X-Vault-Request", "true")?;
 
         Ok(match &self.namespace {
@@ -220,7 +242,7 @@ impl Server {
         let issued = self.issued.lock();
         for token in issued.iter().rev() {
             let request = self
-                .request("auth/token/revoke-self")?
+                .request(Request::post, "auth/token/revoke-self")?
                 .timeout(REVOKE_TIMEOUT)
                 .secret_header(TOKEN_HEADER, token)?;
 

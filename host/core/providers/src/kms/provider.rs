@@ -32,8 +32,8 @@ use crate::class::Class;
 use crate::loaded::Loaded;
 use crate::native::cloud::CloudLogins;
 use crate::native::{
-    Error as ProviderError, KeyProvider, NewKey, Result, Settings, TRY_LATER, if_unavailable,
-    needing_login,
+    Error as ProviderError, KeyProvider, NewKey, Result, Settings, TRY_LATER, if_forbidden,
+    if_unavailable, needing_login,
 };
 use crate::registry::ProviderType;
 
@@ -312,7 +312,7 @@ impl KmsProvider {
             message = needing_login(message);
         }
         if let Error::Status(status, _) = error {
-            message = if_unavailable(message, status);
+            message = if_forbidden(if_unavailable(message, status), status);
         }
 
         // Never return `AccessDenied`, which would let the user encrypt without a successful

@@ -50,9 +50,9 @@ impl KeyProviders<'_> {
 
     /// Tries a provider that can only be a member of a team key, without a prompt.
     ///
-    /// A user without any credentials skips it. A cloud's metadata service that cannot be reached at
-    /// its default address counts as no credentials, but one that a setting such as
-    /// `GCE_METADATA_HOST` names does not.
+    /// A user without any credentials skips it, and so does one whose valid login may not use the
+    /// key. A cloud's metadata service that cannot be reached at its default address counts as no
+    /// credentials, but one that a setting such as `GCE_METADATA_HOST` names does not.
     pub fn try_member(&self, address: &Address) -> Trial {
         let Some((file, key, sealed)) = self.entry_of(address) else {
             return Trial::Skipped(message!("not tried, because it is no member of a team key"));
@@ -88,19 +88,19 @@ impl KeyProviders<'_> {
             return may_prompt;
         }
 
-        match key.unwrap_secret(self, &sealed) {
-            Ok(_) => Trial::Unlocks(file),
-            Err(_)
-                if services
-                    .iter()
-                    .any(|service| !service.inner.has_credentials()) =>
-            {
-                Trial::Skipped(message!(
-                    "not tried, because you have no credentials for it"
-                ))
-            }
-            Err(error) => Trial::Failed(error.into()),
+        let Err(error) = key.unwrap_secret(self, &sealed) else {
+            return Trial::Unlocks(file);
+        };
+        let inner = || services.iter().map(|service| &service.inner);
+        if inner().any(|service| !service.has_credentials()) {
+            return Trial::Skipped(message!(
+                "not tried, because you have no credentials for it"
+            ));
         }
+        if inner().any(|service| service.is_denial(&error.explain())) {
+            return skipped("your login may not use it", &error);
+        }
+        Trial::Failed(error.into())
     }
 
     /// The name of a key file that has this member, with its entry and its copy of the secret.

@@ -95,27 +95,41 @@ impl Drift {
         let class = providers.blocks().class(block);
         let version =
             |metadata: &StoredMetadata| KeyVersion::of(metadata.get(name)?, class).recorded();
-        let Some(needed) = version(stored) else {
-            return Ok(());
+        let needed = version(stored);
+        let is_component = class == Some(Class::Kms);
+        let needs_request = match needed {
+            // `VersionChange` has compared the version that a block names.
+            Some(_) if is_component => {
+                wrap_version(providers.config(), block, &*providers.blocks().load(block)?).is_none()
+            }
+            Some(_) => true,
+            // OpenTofu's own `gcp_kms` stores no version, although the service names one.
+            None => is_component && stored.contains_key(name),
         };
-        // `VersionChange` has compared the version that a block names, without a request.
-        if class == Some(Class::Kms)
-            && wrap_version(providers.config(), block, &*providers.blocks().load(block)?).is_some()
-        {
+        if !needs_request {
             return Ok(());
         }
 
         let subject = format!("the key version of {block}");
-        match providers.new_metadata(block).map(|new| version(&new)) {
-            Ok(Some(current)) if current == needed => {}
-            Ok(Some(current)) => self.settings.found.push(format!(
+        let current = match providers.new_metadata(block) {
+            Ok(new) => version(&new),
+            Err(error) => {
+                self.settings.add_unchecked(&subject, &error);
+                return Ok(());
+            }
+        };
+        match (needed, current) {
+            (needed, current) if needed == current => {}
+            (Some(needed), Some(current)) => self.settings.found.push(format!(
                 "it needs key version {needed} of {block}, but the KMS now encrypts with version {current}"
             )),
-            Ok(None) => {
+            (None, _) => self.settings.found.push(format!(
+                "it does not record its key version of {block}, so it may need an earlier one"
+            )),
+            (Some(_), None) => {
                 let error = failure("the KMS did not name its key version");
                 self.settings.add_unchecked(&subject, &error);
             }
-            Err(error) => self.settings.add_unchecked(&subject, &error),
         }
         Ok(())
     }

@@ -4,7 +4,7 @@ use std::time::{Duration, SystemTime};
 
 use keyhost_http::{Client, Request, path_segment};
 use keyhost_providers::native::cloud::TokenSource;
-use keyhost_providers::native::{Error, Result, Settings};
+use keyhost_providers::native::{Error, Result, Settings, if_forbidden};
 use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
@@ -115,13 +115,20 @@ impl TokenSource for Impersonation {
                 Some(token) if response.status.is_success() => {
                     Ok((token.access_token.into(), expiry))
                 }
-                _ => Err(Error::Failed(message!(
-                    "failed to impersonate {} with {}",
-                    self.account,
-                    self.source.identity(),
-                    cause = response.summary(),
-                    help = "the caller needs roles/iam.serviceAccountTokenCreator on that account"
-                ))),
+                _ => {
+                    let message = message!(
+                        "failed to impersonate {} with {}",
+                        self.account,
+                        self.source.identity(),
+                        cause = response.summary(),
+                        help =
+                            "the caller needs roles/iam.serviceAccountTokenCreator on that account"
+                    );
+                    Err(Error::Failed(if_forbidden(
+                        message,
+                        response.status.as_u16(),
+                    )))
+                }
             }
         })
     }
