@@ -67,7 +67,7 @@ impl<'a> Credentials<'a> {
     ) -> Result<Self> {
         providers.config().component(address)?;
         Ok(Self {
-            services: Services { providers, storage },
+            services: Services::new(providers, storage),
             address,
             bucket: Self::bucket_of(address),
         })

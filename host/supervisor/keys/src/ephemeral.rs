@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use keyhost_config::components::ComponentConfig;
 use keyhost_config::reference::Address;
+use keyhost_config::storage::StorageConfig;
 use keyhost_policy::descriptor::Descriptor;
 use keyhost_policy::kind::PluginKind;
 use keyhost_providers::configured::Configured;
@@ -39,8 +40,21 @@ impl<'a> EphemeralResources<'a> {
     /// Uses the key providers and store of a configuration.
     pub fn new(providers: KeyProviders<'a>, storage: Arc<dyn Storage>) -> Self {
         Self {
-            services: Services { providers, storage },
+            services: Services::new(providers, storage),
         }
+    }
+
+    /// Says whether this is a CI job that uses the configured store. A file store then gets no new
+    /// key that other machines would lack.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn automated(mut self, is_automated: bool) -> Self {
+        let is_shared = matches!(
+            self.services.config().storage(),
+            StorageConfig::Redis { .. }
+        );
+        self.services.is_runners_store = is_automated && !is_shared;
+        self
     }
 
     /// Loads a configured resource without opening it.

@@ -11,13 +11,14 @@ use keyhost_config::reference::Address;
 use keyhost_providers::configured::Configured;
 use keyhost_providers::loaded::Loaded;
 use keyhost_providers::metadata::StoredMetadata;
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
 use keyhost_storage::{SealedStorage, Storage};
 use serde::{Deserialize, Serialize};
 
 use super::key_provider::KeyProviders;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, failure};
 
 /// The bucket of key records, indexed by key provider address.
 const BUCKET: &str = "keys";
@@ -26,9 +27,19 @@ const BUCKET: &str = "keys";
 pub(crate) struct Services<'a> {
     pub(crate) storage: Arc<dyn Storage>,
     pub(crate) providers: KeyProviders<'a>,
+    /// Whether the store is a file on a CI runner, which no other machine or later job may have.
+    pub(crate) is_runners_store: bool,
 }
 
 impl<'a> Services<'a> {
+    pub(crate) fn new(providers: KeyProviders<'a>, storage: Arc<dyn Storage>) -> Self {
+        Self {
+            storage,
+            providers,
+            is_runners_store: false,
+        }
+    }
+
     pub(crate) fn config(&self) -> &'a Config {
         self.providers.config()
     }
@@ -50,7 +61,7 @@ impl<'a> Services<'a> {
         if !self.providers.blocks().is_registered(address) {
             self.config().component(address)?;
         }
-        stable_key(&self.providers, &self.sealed_for_reading(BUCKET)?, address)
+        stable_key(self, address)
     }
 
     /// Loads a block's component and decodes the block.
@@ -83,11 +94,9 @@ struct KeyRecord {
 /// A key provider generates a new key on every call, but can recover an earlier one from its
 /// metadata. The host therefore stores the first key's metadata, along with the key's digest to
 /// detect a changed passphrase.
-fn stable_key(
-    providers: &KeyProviders<'_>,
-    storage: &SealedStorage,
-    address: &Address,
-) -> Result<Secret> {
+fn stable_key(services: &Services<'_>, address: &Address) -> Result<Secret> {
+    let providers = &services.providers;
+    let storage = services.sealed_for_reading(BUCKET)?;
     let bucket = storage.bucket(BUCKET);
     let name = address.to_string();
 
@@ -95,6 +104,10 @@ fn stable_key(
     if record.is_none() {
         let output = providers.confirmed(address, |address| providers.new_key(address))?;
         let key = output.keys.encryption_key;
+        if services.is_runners_store {
+            refuse_random_key(providers, address, &key)?;
+        }
+
         let new = KeyRecord {
             metadata: output.metadata,
             digest: Digest::of(key.expose()).to_string(),
@@ -117,4 +130,18 @@ fn stable_key(
         });
     }
     Ok(key)
+}
+
+/// Fails unless every new key of the provider equals `key`, as with `static`. Any other would differ
+/// from that of the user's own machine, and be lost with the runner's store.
+fn refuse_random_key(providers: &KeyProviders<'_>, address: &Address, key: &Secret) -> Result<()> {
+    if providers.new_key(address)?.keys.encryption_key == *key {
+        return Ok(());
+    }
+
+    Err(failure(message!(
+        "refusing to create a key of {address} in the file store of an automated run",
+        cause = "the store has no such key yet, and a new one would differ from that of every other machine",
+        help = "share one store with `storage \"redis\"`, or use a `static` key provider; see docs/tokens/leases.md#keys-belong-to-a-store"
+    )))
 }

@@ -137,7 +137,7 @@ fn components(config: Config, log: Arc<PluginLog>) -> Result<Components<'static>
         .ok()
         .and_then(|path| Client::from_environment(&path));
     let providers = KeyProviders::new(config, cache, log).with_agent(agent);
-    Ok(Components::new(providers, storage))
+    Ok(Components::new(providers, storage).automated(keyhost_tofu::is_automated()))
 }
 
 /// The address of the component that implements a resource type.

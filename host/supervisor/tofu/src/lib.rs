@@ -50,7 +50,7 @@ pub use runner::scratch::clean_up_before;
 pub use safeguards::{bypass, diagnosis, guard};
 pub use server::Server;
 pub use server::callback::{parse_messages, resume_call};
-pub use state_resolution::environment::set_leased;
+pub use state_resolution::environment::{is_automated, set_leased};
 pub use state_resolution::passed_over::advice_before_rekey;
 pub use state_resolution::program;
 pub use status::{

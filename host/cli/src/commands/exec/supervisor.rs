@@ -224,10 +224,8 @@ pub(super) fn resources<'a>(global: &Global, config: &'a Config) -> Result<Ephem
         Some(_) => Arc::new(NowhereStorage),
         None => global.storage(config)?,
     };
-    Ok(EphemeralResources::new(
-        global.key_providers(config),
-        storage,
-    ))
+    let resources = EphemeralResources::new(global.key_providers(config), storage);
+    Ok(resources.automated(keyhost_tofu::is_automated()))
 }
 
 /// Returns a channel that disconnects when standard input ends. From then on, the process has

@@ -25,6 +25,11 @@ pub(crate) fn terragrunt_setting(variable: &OsStr) -> Option<&str> {
         .or(name.strip_prefix("TERRAGRUNT_"))
 }
 
+/// Whether this process is part of a CI job or another automated run.
+pub fn is_automated() -> bool {
+    Environment::current().is_automated()
+}
+
 /// Gives a command an ephemeral value, and marks it as one that does not select a key.
 pub fn set_leased(command: &mut Command, name: &str, value: &str) {
     command.env(name, value);
