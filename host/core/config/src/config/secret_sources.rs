@@ -4,7 +4,7 @@
 //! `KEYHOST_VAR_name`, overrides that. Nothing here runs a command, so nothing prompts.
 
 use std::ffi::OsString;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::Config;
 use crate::language::origin::Origin;
@@ -33,6 +33,13 @@ impl Config {
             SecretSource::File(path, _) => Some(path),
             SecretSource::Command(..) => None,
         }
+    }
+
+    /// The files that were read so far, as by `file()`, apart from those of [`Config::secret_files`].
+    pub fn files_of_expressions(&self) -> Vec<PathBuf> {
+        let mut paths = self.sources.data_files.paths();
+        paths.retain(|path| self.secret_files().all(|secret| secret != path));
+        paths
     }
 
     /// Whether any variable has a `command`, which may prompt.

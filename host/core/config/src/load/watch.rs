@@ -27,6 +27,10 @@ impl WatchList {
             .or_insert_with(|| version(path));
     }
 
+    pub(crate) fn paths(&self) -> Vec<PathBuf> {
+        self.0.lock().keys().cloned().collect()
+    }
+
     pub(crate) fn has_changed(&self) -> bool {
         let files = self.0.lock();
         files.iter().any(|(path, known)| version(path) != *known)

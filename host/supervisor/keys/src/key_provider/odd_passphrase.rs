@@ -10,6 +10,7 @@
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+use keyhost_config::Config;
 use keyhost_config::inputs::OWN_PREFIX;
 use keyhost_config::lookup::relative;
 use keyhost_config::paths::canonical;
@@ -20,6 +21,7 @@ use keyhost_git as git;
 use keyhost_policy::descriptor::AttributeType;
 use keyhost_providers::chain::{Chain, Node};
 use keyhost_providers::class::Class;
+use keyhost_secrets::file;
 use keyhost_secrets::message::{Message, Rule, message, shell_word};
 use keyhost_secrets::shown_text::{self, is_invisible};
 
@@ -29,6 +31,9 @@ use crate::overridden::UNSET;
 
 /// The group's and others' write permission bits.
 const WRITABLE_BY_OTHERS: u32 = 0o022;
+
+/// The largest file that `file()` reads, in bytes.
+const MAXIMUM_FILE_SIZE: usize = 1 << 20;
 
 #[doc(hidden)]
 impl KeyProviders<'_> {
@@ -170,14 +175,16 @@ fn problem(
             return Ok(Some(problem));
         }
     }
-    Ok(None)
+
+    let is_offline = providers.blocks().is_offline(&node.address);
+    Ok(exposed_in_expression(config, value, "passphrase").filter(|_| is_offline))
 }
 
 /// Describes a key of an offline block, such as `hkdf`, that comes from a file which is not secret.
 /// A key is in hexadecimal, so it cannot have a passphrase's other problems.
 fn exposed_key(providers: &KeyProviders<'_>, chain: &Chain<'_>) -> Result<Option<Message>> {
     let config = providers.config();
-    for (node, name, _) in chain.secrets_of_type(AttributeType::Key) {
+    for (node, name, value) in chain.secrets_of_type(AttributeType::Key) {
         let block = &node.address;
         if !providers.blocks().is_offline(block) {
             continue;
@@ -192,8 +199,28 @@ fn exposed_key(providers: &KeyProviders<'_>, chain: &Chain<'_>) -> Result<Option
                 return Ok(Some(message!("`{name}` of {block} ", then = problem)));
             }
         }
+        if let Some(problem) = exposed_in_expression(config, value, "key") {
+            return Ok(Some(message!("`{name}` of {block} ", then = problem)));
+        }
     }
     Ok(None)
+}
+
+/// Like [`exposed_file`], for a secret that an expression such as `trimspace(file("a"))` has read.
+/// A file counts only if it has the whole secret, because a tracked one may add a public part.
+fn exposed_in_expression(config: &Config, secret: &str, noun: &str) -> Option<Message> {
+    // A pipe can be read only once.
+    let has_secret = |path: &Path| {
+        path.is_file()
+            && file::read(path, MAXIMUM_FILE_SIZE)
+                .is_ok_and(|bytes| String::from_utf8_lossy(&bytes).contains(secret))
+    };
+
+    config
+        .files_of_expressions()
+        .iter()
+        .filter(|path| !secret.is_empty() && has_secret(path))
+        .find_map(|path| exposed_file(&relative(path), config.directory(), noun))
 }
 
 /// Why others could choose or learn the secret in `file`, for a configuration in `directory`.
