@@ -7,6 +7,8 @@
 //! therefore trusts that list only if it is at least as long as the count from this module. A unit
 //! whose count is unknown runs alone.
 
+mod dependent_settings;
+
 use std::collections::BTreeSet;
 use std::iter;
 use std::path::{Path, PathBuf};
@@ -21,6 +23,8 @@ use crate::parse::document::{Block, Body};
 use crate::parse::layout::Layout;
 use crate::parse::native;
 use crate::source::Source;
+
+pub use dependent_settings::{SettingPath, dependent_settings};
 
 const UNIT_FILE: &str = "terragrunt.hcl";
 
@@ -63,36 +67,80 @@ pub fn count_dependencies(path: &Path) -> Option<usize> {
 /// Whether the unit in the absolute `directory` has a `dependency` block, in its own file or in one
 /// that it includes or reads. It may have one in a file that cannot be found without evaluating.
 pub fn may_have_dependencies(directory: &Path) -> bool {
+    files_of_unit(directory).iter().any(|file| {
+        let body = file.body.as_ref();
+        body.is_none_or(|body| body.blocks("dependency").next().is_some())
+    })
+}
+
+/// A file that Terragrunt evaluates for a unit.
+struct UnitFile {
+    /// `None` if it cannot be parsed, or cannot be found without evaluating.
+    body: Option<Body>,
+    /// Whether it is the unit's `terragrunt.hcl`, which no other of the files can refer to.
+    is_own: bool,
+    /// Whether its settings become the unit's. Otherwise `read_terragrunt_config` returns them.
+    is_merged: bool,
+}
+
+/// The files of the unit in the absolute `directory`, and all that those include or read.
+fn files_of_unit(directory: &Path) -> Vec<UnitFile> {
+    struct Pending {
+        path: Option<PathBuf>,
+        /// The directory in which its paths start.
+        start: PathBuf,
+        is_merged: bool,
+    }
+
     let autoinclude = Some(directory.join(AUTOINCLUDE_FILE)).filter(|path| path.exists());
-    // Each file comes with the directory in which its paths start.
     let mut pending: Vec<_> = iter::once(directory.join(UNIT_FILE))
         .chain(autoinclude)
-        .map(|path| Some((path, directory.to_owned())))
+        .map(|path| Pending {
+            path: Some(path),
+            start: directory.to_owned(),
+            is_merged: true,
+        })
         .collect();
 
+    let mut files = Vec::new();
     let mut seen = BTreeSet::new();
-    while let Some(file) = pending.pop() {
-        let Some((path, start)) = file else {
-            return true;
-        };
-        if !seen.insert((canonical(&path), canonical(&start))) {
+    while let Some(Pending {
+        path,
+        start,
+        is_merged,
+    }) = pending.pop()
+    {
+        if !seen.insert((path.as_deref().map(canonical), canonical(&start), is_merged)) {
             continue;
         }
-        let Some(body) = parse_file(&path) else {
-            return true;
-        };
-        if body.blocks("dependency").next().is_some() {
-            return true;
-        }
 
-        for included in includes(&body, &start) {
-            pending.push(included.map(|path| (path, start.clone())));
+        let body = path.as_deref().and_then(parse_file);
+        if let Some(body) = &body {
+            pending.extend(includes(body, &start).map(|path| Pending {
+                path,
+                start: start.clone(),
+                is_merged,
+            }));
+            pending.extend(read_configs(body, &start).into_iter().map(|path| {
+                Pending {
+                    start: path
+                        .as_deref()
+                        .and_then(Path::parent)
+                        .unwrap_or(&start)
+                        .to_owned(),
+                    path,
+                    is_merged: false,
+                }
+            }));
         }
-        for read in read_configs(&body, &start) {
-            pending.push(read.and_then(|path| Some((path.clone(), path.parent()?.to_owned()))));
-        }
+        let is_own = path == Some(directory.join(UNIT_FILE));
+        files.push(UnitFile {
+            body,
+            is_own,
+            is_merged,
+        });
     }
-    false
+    files
 }
 
 /// The files that Terragrunt merges into the stack file at the absolute path `stack`, which can

@@ -1,15 +1,16 @@
 //! Evaluates Terragrunt units without credentials, so that `keyhost init` can list their locations.
 //!
 //! In a *preview*, Terragrunt runs no hooks and reads no outputs of dependencies. It puts a mock
-//! output or an empty string in place of each value that needs one. A location that has such a
-//! value is not the real one, so the unit is refused. The files that Terragrunt generates may have
-//! those values too, so its copies of the units go into a temporary directory.
+//! output or an empty string in place of each value that needs one. A location whose expression
+//! refers to a dependency is therefore unknown, and the unit is refused. The files that Terragrunt
+//! generates may have mocks too, so its copies of the units go into a temporary directory.
 
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
 use keyhost_config::paths::canonical;
+use keyhost_config::terragrunt::dependent_settings;
 use keyhost_keys::error::tofu::temporary_failure;
 use keyhost_keys::error::{Error, Result, failure};
 use keyhost_secrets::message::message;
@@ -55,64 +56,54 @@ pub(crate) fn needs_outputs() -> Error {
     failure(message!("its location needs the outputs of a dependency"))
 }
 
-/// Checks the result of `terragrunt render`. Returns the names of the inputs that are not real.
-pub(super) fn check_rendered(config: &Value) -> Result<Vec<String>> {
-    let mut mocks = Vec::new();
-    let mut has_dependency = false;
-    for (_, dependency) in fields(&config["dependency"]) {
-        has_dependency = true;
-        collect_texts(&dependency["mock_outputs"], &mut mocks);
-    }
-    if !has_dependency {
-        return Ok(Vec::new());
-    }
+/// Checks the result of `terragrunt render` for the unit in `directory`. Returns the names of the
+/// inputs that are not real.
+pub(super) fn check_rendered(directory: &Path, config: &Value) -> Result<Vec<String>> {
+    let settings = match dependent_settings(directory) {
+        Some(settings) => settings,
+        None if names(&config["dependency"]).is_empty() => return Ok(Vec::new()),
+        None => return Err(needs_outputs()),
+    };
 
-    mocks.retain(|mock| !mock.is_empty());
-    let is_unreal = |value: &Value| {
-        let mut texts = Vec::new();
-        collect_texts(value, &mut texts);
-        texts
+    let mut inputs = Vec::new();
+    for path in &settings {
+        let path = Vec::from_iter(path.iter().map(String::as_str));
+        match path[..] {
+            ["inputs"] => inputs.extend(names(&config["inputs"])),
+            ["inputs", name, ..] => inputs.push(name.to_owned()),
+            _ if may_select_location(&path, config) => return Err(needs_outputs()),
+            _ => {}
+        }
+    }
+    Ok(inputs)
+}
+
+/// Whether the setting at `path` of the rendered `config` can affect where the unit's states are.
+fn may_select_location(path: &[&str], config: &Value) -> bool {
+    // Terragrunt renders the whole text as empty if an output in it has no mock.
+    let may_generate_backend = |name: &str| {
+        let contents = config["generate"][name]["contents"].as_str();
+        !config["remote_state"].is_object()
+            && contents.is_none_or(|text| text.is_empty() || text.contains("backend"))
+    };
+
+    match *path {
+        ["remote_state"] | ["remote_state", "backend" | "config"] => true,
+        ["remote_state", "config", name, ..] => !is_any_option(name),
+        ["generate"] => names(&config["generate"])
             .iter()
-            .any(|text| text.is_empty() || mocks.iter().any(|mock| text.contains(mock)))
-    };
-
-    let state = &config["remote_state"];
-    let has_unreal_location = if state.is_object() {
-        fields(&state["config"]).any(|(name, value)| !is_any_option(name) && is_unreal(value))
-    } else {
-        // A `generate` block may have the backend instead.
-        let may_be_backend = |text: &str| text.is_empty() || text.contains("backend");
-        fields(&config["generate"])
-            .map(|(_, block)| &block["contents"])
-            .any(|contents| contents.as_str().is_some_and(may_be_backend) && is_unreal(contents))
-    };
-    if has_unreal_location {
-        return Err(needs_outputs());
+            .any(|name| may_generate_backend(name)),
+        ["generate", name, ..] => may_generate_backend(name),
+        // These can pass `-backend-config`.
+        ["terraform", "extra_arguments", name, "arguments"] => {
+            let commands = config["terraform"]["extra_arguments"][name]["commands"].as_array();
+            commands.is_none_or(|commands| commands.contains(&"init".into()))
+        }
+        _ => false,
     }
-
-    let inputs = fields(&config["inputs"]).filter(|(_, value)| is_unreal(value));
-    Ok(inputs.map(|(name, _)| name.clone()).collect())
 }
 
-fn fields(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    object.as_object().into_iter().flatten()
-}
-
-/// Collects the strings and numbers in a value.
-fn collect_texts(value: &Value, texts: &mut Vec<String>) {
-    match value {
-        Value::String(text) => texts.push(text.clone()),
-        Value::Number(number) => texts.push(number.to_string()),
-        Value::Array(items) => {
-            for item in items {
-                collect_texts(item, texts);
-            }
-        }
-        Value::Object(fields) => {
-            for field in fields.values() {
-                collect_texts(field, texts);
-            }
-        }
-        Value::Null | Value::Bool(_) => {}
-    }
+fn names(object: &Value) -> Vec<String> {
+    let fields = object.as_object().into_iter().flatten();
+    fields.map(|(name, _)| name.clone()).collect()
 }

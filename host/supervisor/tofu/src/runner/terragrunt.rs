@@ -305,7 +305,7 @@ impl<'a> Terragrunt<'a> {
             program,
             bucket,
             unreal_inputs: match outputs.preview {
-                Some(_) => preview::check_rendered(&config)?,
+                Some(_) => preview::check_rendered(&self.directory, &config)?,
                 None => Vec::new(),
             },
         }))
