@@ -1,8 +1,10 @@
 //! Looks up strings in another program's YAML file, such as a kubeconfig or `.sops.yaml`.
 //!
 //! The nodes are kept in one list, and an alias is the position of its anchor. So aliases cannot
-//! multiply a document's size, and nothing here recurses.
+//! multiply a document's size, and nothing here recurses. A lookup may still search the whole
+//! document through merges, so a caller that makes many must limit [`Document::steps`].
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use granit_parser::{Event, Options, Parser, ScalarStyle, Span};
@@ -16,6 +18,7 @@ const MERGE_KEY: &str = "<<";
 pub(crate) struct Document {
     /// Starts with the root.
     nodes: Vec<Stored>,
+    steps: Cell<usize>,
 }
 
 struct Stored {
@@ -123,7 +126,15 @@ impl Document {
                 reason: "the file has no document".to_owned(),
             });
         }
-        Ok(Self { nodes })
+        Ok(Self {
+            nodes,
+            steps: Cell::new(0),
+        })
+    }
+
+    /// The number of mappings and fields that all lookups have passed so far.
+    pub(crate) fn steps(&self) -> usize {
+        self.steps.get()
     }
 
     pub(crate) fn root(&self) -> Node<'_> {
@@ -167,13 +178,17 @@ impl<'a> Node<'a> {
         let mut seen = BTreeSet::new();
         let mut pending = vec![self];
         while let Some(mapping) = pending.pop() {
+            self.document.steps.update(|steps| steps + 1);
             if !seen.insert(mapping.position) {
                 continue;
             }
             if let Some(value) = mapping.own_field(name) {
                 return Some(value);
             }
-            if let Some(merged) = mapping.own_field(MERGE_KEY) {
+            // Many mappings can merge one list.
+            if let Some(merged) = mapping.own_field(MERGE_KEY)
+                && (merged.is_mapping() || seen.insert(merged.position))
+            {
                 pending.extend(merged.one_or_more().rev());
             }
         }
@@ -213,6 +228,7 @@ impl<'a> Node<'a> {
 
     fn own_field(self, name: &str) -> Option<Self> {
         self.own_fields()
+            .inspect(|_| self.document.steps.update(|steps| steps + 1))
             .rfind(|[key, _]| key.text(&[]) == Some(name))
             .map(|[_, value]| value)
     }

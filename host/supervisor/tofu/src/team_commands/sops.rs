@@ -10,6 +10,7 @@
 //!
 //! [`rule`] reads a rule as sops does, and [`names`] names its recipients.
 
+mod budget;
 mod names;
 mod rule;
 #[cfg(all(test, feature = "age"))]
@@ -25,8 +26,9 @@ use keyhost_team::keys::Key;
 
 use super::NewMember;
 use crate::yaml::{Document, Node};
+use budget::Budget;
 use names::Comments;
-use rule::{Recipient, Rule};
+use rule::{Invalid, Recipient, Rule};
 
 const RULES: &str = "creation_rules";
 
@@ -159,11 +161,19 @@ impl SopsFile {
             )));
         }
 
+        let mut budget = Budget::new(&self.document);
         nodes
             .into_iter()
-            .map(Rule::read)
+            .map(|node| Rule::read(node, &mut budget))
             .collect::<std::result::Result<_, _>>()
-            .map_err(|invalid| self.invalid(invalid.node, &invalid.reason))
+            .map_err(|invalid| match invalid {
+                Invalid::Entry { node, reason } => self.invalid(node, &reason),
+                Invalid::TooLarge => refused(message!(
+                    "the rules of {} have too many keys, aliases or merges",
+                    self.name,
+                    help = "pass a copy that has only one rule, or the members' public keys"
+                )),
+            })
     }
 
     /// The chosen rule, or all rules if they have the same recipients.

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use super::budget::Budget;
 use crate::yaml::Node;
 
 pub(super) const PGP: &str = "PGP";
@@ -26,13 +27,6 @@ const ID_FIELDS: [&str; 4] = ["arn", "resource_id", "key_id", "key"];
 /// The number of characters of a key that stand for it in the list of rules.
 const ABBREVIATED_LENGTH: usize = 12;
 
-/// Aliases can repeat an entry any number of times, so the text that one rule may yield is limited,
-/// in bytes. It fits 1,000 post-quantum keys.
-const MAXIMUM_EXPANDED_SIZE: usize = 2 << 20;
-
-/// What each entry adds to that size, besides its text.
-const ENTRY_SIZE: usize = 100;
-
 pub(super) struct Rule<'a> {
     pub(super) node: Node<'a>,
     /// Its `path_regex`. Without one, it matches any file.
@@ -42,7 +36,6 @@ pub(super) struct Rule<'a> {
     pub(super) others: Vec<OtherKey<'a>>,
     /// Why one key may not be enough to decrypt, as a predicate of the rule.
     pub(super) needs_several_keys: Option<&'static str>,
-    expanded_size: usize,
 }
 
 pub(super) struct Recipient<'a> {
@@ -61,15 +54,19 @@ pub(super) struct OtherKey<'a> {
     pub(super) node: Node<'a>,
 }
 
-pub(super) struct Invalid<'a> {
-    pub(super) node: Node<'a>,
-    pub(super) reason: &'static str,
+pub(super) enum Invalid<'a> {
+    Entry {
+        node: Node<'a>,
+        reason: &'static str,
+    },
+    /// The rules so far have exceeded their [`Budget`].
+    TooLarge,
 }
 
 impl<'a> Rule<'a> {
-    pub(super) fn read(node: Node<'a>) -> Result<Self, Invalid<'a>> {
+    pub(super) fn read(node: Node<'a>, budget: &mut Budget<'_>) -> Result<Self, Invalid<'a>> {
         require_mapping(node)?;
-        let groups: Vec<_> = values(node, "key_groups").collect();
+        let groups: Vec<_> = values(node, "key_groups").take(2).collect();
         let has_threshold = node
             .text(&["shamir_threshold"])
             .is_some_and(|number| number != "0");
@@ -85,16 +82,16 @@ impl<'a> Rule<'a> {
             recipients: Vec::new(),
             others: Vec::new(),
             needs_several_keys,
-            expanded_size: 0,
         };
+        budget.spend(rule.pattern.unwrap_or_default())?;
         match groups[..] {
             [] => {
-                rule.add_recipients(node)?;
+                rule.add_recipients(node, budget)?;
                 for (field, _, kind) in OTHER_FIELDS {
-                    rule.add_others(node, field, kind)?;
+                    rule.add_others(node, field, kind, budget)?;
                 }
             }
-            [group] => rule.add_group(group)?,
+            [group] => rule.add_group(group, budget)?,
             _ => {}
         }
 
@@ -108,7 +105,7 @@ impl<'a> Rule<'a> {
         self.recipients.iter().map(Recipient::public_key).collect()
     }
 
-    fn add_group(&mut self, group: Node<'a>) -> Result<(), Invalid<'a>> {
+    fn add_group(&mut self, group: Node<'a>, budget: &mut Budget<'_>) -> Result<(), Invalid<'a>> {
         // Through aliases, groups can merge one another many times, or in a circle.
         let mut seen = BTreeSet::new();
         let mut pending = vec![group];
@@ -118,20 +115,24 @@ impl<'a> Rule<'a> {
             }
 
             require_mapping(group)?;
-            self.add_recipients(group)?;
+            self.add_recipients(group, budget)?;
             for (_, field, kind) in OTHER_FIELDS {
-                self.add_others(group, field, kind)?;
+                self.add_others(group, field, kind, budget)?;
             }
-            pending.extend(self.entries(group, "merge")?.into_iter().rev());
+            pending.extend(entries(group, "merge", budget)?.into_iter().rev());
         }
         Ok(())
     }
 
-    fn add_recipients(&mut self, mapping: Node<'a>) -> Result<(), Invalid<'a>> {
-        for node in self.entries(mapping, "age")? {
+    fn add_recipients(
+        &mut self,
+        mapping: Node<'a>,
+        budget: &mut Budget<'_>,
+    ) -> Result<(), Invalid<'a>> {
+        for node in entries(mapping, "age", budget)? {
             if !node.is_scalar() {
                 let reason = "expected a public key, found a list or a mapping";
-                return Err(Invalid { node, reason });
+                return Err(Invalid::Entry { node, reason });
             }
 
             let is_alone = split(node).count() == 1;
@@ -149,29 +150,16 @@ impl<'a> Rule<'a> {
         mapping: Node<'a>,
         field: &str,
         kind: &'static str,
+        budget: &mut Budget<'_>,
     ) -> Result<(), Invalid<'a>> {
-        for node in self.entries(mapping, field)? {
+        for node in entries(mapping, field, budget)? {
             let in_mapping = ID_FIELDS.iter().find_map(|name| node.text(&[name]));
+            budget.spend(in_mapping.unwrap_or_default())?;
             let ids = split(node).chain(in_mapping);
             self.others
                 .extend(ids.map(|id| OtherKey { kind, id, node }));
         }
         Ok(())
-    }
-
-    /// Like [`values`], but fails once the rule has exceeded [`MAXIMUM_EXPANDED_SIZE`].
-    fn entries(&mut self, mapping: Node<'a>, field: &str) -> Result<Vec<Node<'a>>, Invalid<'a>> {
-        let mut entries = Vec::new();
-        for node in values(mapping, field) {
-            let length = node.text(&[]).map_or_default(str::len);
-            self.expanded_size += length + ENTRY_SIZE * split(node).count().max(1);
-            if self.expanded_size > MAXIMUM_EXPANDED_SIZE {
-                let reason = "the rule has too many keys";
-                return Err(Invalid { node, reason });
-            }
-            entries.push(node);
-        }
-        Ok(entries)
     }
 }
 
@@ -211,6 +199,23 @@ fn values<'a>(
     mapping.field(name).into_iter().flat_map(Node::one_or_more)
 }
 
+/// Like [`values`], but pays for each.
+fn entries<'a>(
+    mapping: Node<'a>,
+    field: &str,
+    budget: &mut Budget<'_>,
+) -> Result<Vec<Node<'a>>, Invalid<'a>> {
+    // An absent field has no entry to pay for its lookup.
+    budget.check()?;
+
+    let mut entries = Vec::new();
+    for node in values(mapping, field) {
+        budget.spend(node.text(&[]).unwrap_or_default())?;
+        entries.push(node);
+    }
+    Ok(entries)
+}
+
 /// The keys in a string, which commas separate.
 fn split(node: Node<'_>) -> impl Iterator<Item = &str> {
     let text = node.text(&[]).unwrap_or_default();
@@ -222,5 +227,5 @@ fn require_mapping(node: Node<'_>) -> Result<(), Invalid<'_>> {
         return Ok(());
     }
     let reason = "expected a mapping with a field such as `age`";
-    Err(Invalid { node, reason })
+    Err(Invalid::Entry { node, reason })
 }

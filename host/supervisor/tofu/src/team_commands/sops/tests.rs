@@ -176,7 +176,40 @@ fn aliases_cannot_multiply_a_rule_without_limit() {
     let aliases = "*keys,".repeat(10_000);
     let text = format!("keys: &keys {keys}\ncreation_rules: [{{age: [{aliases}]}}]");
     let error = members(&text, None).expect_err("refused");
-    assert!(error.contains("the rule has too many keys"), "{error}");
+    assert!(error.contains("have too many keys"), "{error}");
+}
+
+#[test]
+fn all_rules_share_one_limit() {
+    let key = identity().to_public().to_string();
+    let others = "a,".repeat(10_000);
+    let with_rules = |count: usize| {
+        let rules = format!("- {{age: {key}, pgp: *others}}\n").repeat(count);
+        members(
+            &format!("others: &others \"{others}\"\ncreation_rules:\n{rules}"),
+            None,
+        )
+    };
+
+    assert_eq!(with_rules(2).map(|found| found.len()), Ok(1));
+    let error = with_rules(100).expect_err("refused");
+    assert!(error.contains("have too many keys"), "{error}");
+}
+
+#[test]
+fn a_long_chain_of_merges_is_not_searched_without_limit() {
+    let key = identity().to_public().to_string();
+    let with_chain = |length: usize| {
+        let link = |level: usize| format!("a{0}: &a{0} {{<<: *a{level}}}\n", level + 1);
+        let chain: String = (0..length).map(link).collect();
+        let groups: String = (0..length).map(|level| format!("*a{level},")).collect();
+        let rules = format!("creation_rules: [{{key_groups: [{{merge: [{groups}]}}]}}]");
+        members(&format!("a0: &a0 {{age: {key}}}\n{chain}{rules}"), None)
+    };
+
+    assert_eq!(with_chain(20).map(|found| found.len()), Ok(1));
+    let error = with_chain(1000).expect_err("refused");
+    assert!(error.contains("aliases or merges"), "{error}");
 }
 
 #[test]
