@@ -43,7 +43,9 @@ impl Scanned {
     /// is skipped if it has no state, but its location is known all the same.
     pub(crate) fn locates(&self, list: &StateList) -> impl Fn(&Record) -> bool {
         let digest = |location: &Destination| list.record(location).digest;
-        let found: BTreeSet<_> = self.locations.iter().map(digest).collect();
+        let mut found: BTreeSet<_> = self.locations.iter().map(digest).collect();
+        let earlier = self.locations.iter().filter_map(|it| list.any_cluster(it));
+        found.extend(earlier.map(|record| record.digest));
 
         move |record| {
             found.contains(&record.digest)

@@ -138,9 +138,22 @@ impl StateList {
     }
 
     /// Whether the module needs no line, because it is in another repository than the list, or has
-    /// one with `*`.
+    /// one with `*`, or one for [any cluster](Self::any_cluster).
     pub(crate) fn exempts(&self, destination: &Destination) -> bool {
-        self.is_outside(&destination.source) || self.has_wildcard_for(&destination.source)
+        let any_cluster = self.any_cluster(destination);
+        self.is_outside(&destination.source)
+            || self.has_wildcard_for(&destination.source)
+            || any_cluster.is_some_and(|record| self.has_digest_of(&record))
+    }
+
+    /// An earlier release's line for this location, if that did not name the Kubernetes cluster.
+    /// Like `*`, it admits the location, but examining one state does not account for it.
+    pub(crate) fn any_cluster(&self, destination: &Destination) -> Option<Record> {
+        let module = name_in_list(&self.directory, &destination.source);
+        Some(Record {
+            digest: Some(destination.digest_without_cluster(&self.directory, &module)?),
+            module,
+        })
     }
 
     /// Whether an absolute directory is outside the list's repository, where other clones may have

@@ -28,7 +28,7 @@ use keyhost_config::workspace;
 use keyhost_git as git;
 use keyhost_keys::error::Result;
 use keyhost_keys::key_provider::for_reading_blocks;
-use keyhost_secrets::message::{Advice, Explain, Message, advice, message};
+use keyhost_secrets::message::{Advice, Explain, Message, advice, command, message};
 use keyhost_secrets::shown_text::sanitize;
 use keyhost_team::STATES_EXTENSION;
 use keyhost_team::file::KeyFile;
@@ -266,6 +266,18 @@ impl Reached {
                 "{name} has locations that nobody can list",
                 help =
                     "delete each state there, or rekey it in a checkout that is initialized for it"
+            );
+        }
+
+        let is_of_any_cluster = |state: &ReachedState| {
+            let earlier = list.any_cluster(&state.location);
+            state.exists && earlier.is_some_and(|earlier| earlier.digest == record.digest)
+        };
+        if self.states.iter().any(is_of_any_cluster) {
+            return message!(
+                "{name} has a line that does not say which Kubernetes cluster has its state",
+                help = "rekey the state in each cluster; to be asked no more, delete the line, and run `{}` with each cluster's kubeconfig",
+                command!("init")
             );
         }
 

@@ -2,11 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
+use keyhost_config::backend::Settings;
 use keyhost_config::lookup::relative_to;
 use keyhost_config::paths::{composed, repository};
 use keyhost_secrets::sha256::Digest;
 use serde_json::{Value, json};
 
+use super::server;
 use crate::state_resolution::backend::Backend;
 use crate::state_resolution::environment::Environment;
 use crate::state_resolution::site::Site;
@@ -56,10 +58,20 @@ impl Destination {
     /// The location's digest for a list in `directory`, in which its module has the name `module`.
     /// That name matters only for a path in the module.
     pub(super) fn digest(&self, directory: &Path, module: &str) -> String {
-        let top = repository(directory).unwrap_or(directory);
         let mut identity = self.backend.identity(&self.environment);
-        super::server::resolve(self, &mut identity);
+        server::resolve(self, &mut identity);
+        self.digest_of(identity, directory, module)
+    }
 
+    /// The digest that releases before 0.14.0 wrote for a Kubernetes backend with
+    /// `in_cluster_config = false`. It lacks the server, so its line may stand for several clusters.
+    pub(super) fn digest_without_cluster(&self, directory: &Path, module: &str) -> Option<String> {
+        let identity = self.backend.identity(&self.environment);
+        server::declines_own_cluster(&identity).then(|| self.digest_of(identity, directory, module))
+    }
+
+    fn digest_of(&self, mut identity: Settings, directory: &Path, module: &str) -> String {
+        let top = repository(directory).unwrap_or(directory);
         for (name, value) in &mut identity {
             let is_path = self.backend.is_local() || name.ends_with("_path");
             let Some(path) = value.as_str().filter(|_| is_path).map(PathBuf::from) else {

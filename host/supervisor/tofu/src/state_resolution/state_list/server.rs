@@ -20,6 +20,14 @@ use crate::yaml::Document;
 /// In bytes, for each file.
 const MAXIMUM_SIZE: usize = 16 << 20;
 
+const IN_CLUSTER: &str = "in_cluster_config";
+
+/// Whether a Kubernetes `identity` has `in_cluster_config = false`, and does not name its server.
+pub(super) fn declines_own_cluster(identity: &Settings) -> bool {
+    let value = identity.get(IN_CLUSTER).and_then(Value::as_str);
+    matches!(value, Some("false" | "0")) && !identity.contains_key("host")
+}
+
 /// Puts the server into the location's `identity`, in place of the settings that lead to it.
 pub(super) fn resolve(destination: &Destination, identity: &mut Settings) {
     let client = Client(destination);
@@ -29,9 +37,9 @@ pub(super) fn resolve(destination: &Destination, identity: &mut Settings) {
                 identity.insert("endpoint".to_owned(), endpoint.into());
             }
         }
-        "kubernetes" if !identity.contains_key("in_cluster_config") => {
+        "kubernetes" if !identity.contains_key(IN_CLUSTER) || declines_own_cluster(identity) => {
             if let Some(server) = client.kubernetes_server() {
-                identity.retain(|name, _| !name.starts_with("config_"));
+                identity.retain(|name, _| !name.starts_with("config_") && name != IN_CLUSTER);
                 identity.insert("host".to_owned(), server.into());
             }
         }

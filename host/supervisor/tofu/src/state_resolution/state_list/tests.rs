@@ -291,3 +291,30 @@ clusters:
     assert_eq!(named, on("https://prod.example:6443"));
     assert_ne!(current, named);
 }
+
+#[test]
+fn a_backend_outside_its_cluster_has_a_line_for_each_server() {
+    let settings = json!({ "secret_suffix": "app", "in_cluster_config": false });
+    let on = |host| digest("kubernetes", &settings, &[("KUBE_HOST", host)]);
+    assert_ne!(on("https://dev.example"), on("https://prod.example"));
+
+    let usual = json!({ "secret_suffix": "app", "host": "https://dev.example" });
+    assert_eq!(on("https://dev.example"), digest("kubernetes", &usual, &[]));
+}
+
+#[test]
+fn an_earlier_line_without_the_cluster_admits_a_location_but_is_not_its_own() {
+    // Release 0.13.0 wrote this line for the settings below.
+    let text = b"app 1abb7ae01404f477f0e738e625993702\n";
+    let path = Path::new("/absent/keyhost.team.states");
+    let list = StateList::parse(path, text, Conflicts::Refuse).expect("list");
+    let location = |suffix: &str| {
+        let settings = json!({ "secret_suffix": suffix, "in_cluster_config": false });
+        let variables = [("KUBE_HOST", "https://dev.example")];
+        destination("/absent/app".as_ref(), "kubernetes", &settings, &variables)
+    };
+
+    assert!(!list.lacks(&location("app")));
+    assert!(!list.has(&location("app")));
+    assert!(list.lacks(&location("other")));
+}
