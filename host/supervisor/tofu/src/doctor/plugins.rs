@@ -13,6 +13,7 @@ use keyhost_keys::error::{Result, failure};
 use keyhost_keys::storage;
 use keyhost_policy::kind::PluginKind;
 use keyhost_providers::clock::WallClock;
+use keyhost_sandbox::plugins::ephemeral_resource::own_state;
 use keyhost_secrets::message::{command, message};
 use keyhost_secrets::shown_text::sanitize;
 use keyhost_secrets::terminal;
@@ -141,8 +142,15 @@ impl Doctor<'_> {
         if terminal::is_interrupted() {
             return Err(failure("not tried after the interrupt"));
         }
-        resource.open(WallClock::system().seconds())?.close()?;
-        report.works(&address.to_string(), "opens and closes");
+        let open = resource.open(WallClock::system().seconds())?;
+        // A component can revoke only what it has recorded in the lease.
+        let text = if own_state(&open.lease().private).is_empty() {
+            "opens, and has no lease to close"
+        } else {
+            "opens and closes"
+        };
+        open.close()?;
+        report.works(&address.to_string(), text);
         Ok(())
     }
 
