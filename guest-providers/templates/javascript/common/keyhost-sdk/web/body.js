@@ -10,6 +10,7 @@ import "./streams.js";
 import "./url.js";
 
 import { RequestError, SdkError } from "../errors.js";
+import { encode } from "../utf8.js";
 
 /** @typedef {Uint8Array | ReadableStream | null} Content */
 
@@ -31,7 +32,7 @@ export function extract(body, headers) {
     const type = body instanceof URLSearchParams ? "application/x-www-form-urlencoded" : "text/plain";
     headers.set("content-type", `${type};charset=UTF-8`);
   }
-  return new TextEncoder().encode(String(body));
+  return encode(String(body));
 }
 
 /** @type {(api: string) => SdkError} */

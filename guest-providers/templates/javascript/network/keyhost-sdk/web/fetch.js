@@ -9,6 +9,7 @@ import { inflate } from "pako";
 
 import { RequestError } from "../errors.js";
 import { send } from "../http.js";
+import { fromLatin1, toLatin1 } from "../utf8.js";
 import { Headers } from "./headers.js";
 import { Request, parseUrl } from "./request.js";
 import { Response } from "./response.js";
@@ -63,7 +64,7 @@ function isSent([name, value]) {
 function exchange(hop) {
   const { url, method, headers, body } = hop;
   // On the web, each character of a header is one byte.
-  const fields = headers.map(([name, value]) => [name, Uint8Array.from(value, (text) => text.charCodeAt(0))]);
+  const fields = headers.map(([name, value]) => [name, fromLatin1(value)]);
   const address = `${url.protocol}//${url.host}${url.pathname}${url.search}`;
   let reply;
   try {
@@ -73,7 +74,7 @@ function exchange(hop) {
   }
 
   const hasBody = method !== "HEAD" && !STATUSES_WITHOUT_BODY.includes(reply.status);
-  const received = new Headers(reply.headers.map(([name, value]) => [name, String.fromCharCode(...value)]));
+  const received = new Headers(reply.headers.map(([name, value]) => [name, toLatin1(value)]));
   const content = hasBody ? decode(hop, reply.body, received) : null;
   const response = new Response(content, { status: reply.status, headers: received });
   return Object.assign(response, { type: "basic", url: address });

@@ -1,4 +1,0 @@
-/** core-js defines only what is missing. */
-
-delete globalThis.Promise;
-delete Array.fromAsync;
