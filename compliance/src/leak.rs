@@ -33,9 +33,6 @@ const SHORTEST_ENCODED_RUN: usize = 256;
 /// that a search takes. It covers all of a JWT or of a 4096-bit RSA key.
 const ENCODED_FRAGMENTS: usize = 4096;
 
-/// In how many bytes two messages must differ. Go names one character as in `U+0055 'U'`.
-const NOTICEABLE_DIFFERENCE: usize = 4;
-
 /// How findings name a credential that the component sent.
 pub(crate) const CREDENTIAL: &str = "the credential of an `Authorization` header";
 
@@ -140,17 +137,6 @@ pub(crate) fn contains_whole(text: &str, secret: &[u8]) -> bool {
     encodings(secret)
         .iter()
         .any(|needle| readings.iter().any(|reading| reading.contains(needle)))
-}
-
-/// Whether the same message about two different secrets shows more than a character or two of them.
-/// A parser may name the character that it cannot read.
-pub(crate) fn is_noticeable_difference(message: &str, other: &str) -> bool {
-    let (own, others) = differing_spans(message.as_bytes(), other.as_bytes());
-    let own = &message.as_bytes()[own];
-    let others = &other.as_bytes()[others];
-
-    let differing = own.iter().zip(others).filter(|(own, other)| own != other);
-    differing.count() + own.len().abs_diff(others.len()) >= NOTICEABLE_DIFFERENCE
 }
 
 /// What remains of each of two texts without their common start and end.
@@ -265,7 +251,7 @@ fn ascii_encodings(bytes: &[u8]) -> [String; 7] {
 mod tests {
     use base64::Engine;
 
-    use super::{Public, STANDARD_NO_PAD, is_noticeable_difference};
+    use super::{Public, STANDARD_NO_PAD};
 
     const TOKEN: &str = "s.Zq81vLmW0pXe47TbKd92";
 
@@ -308,17 +294,6 @@ mod tests {
         assert!(!is_leak("id=8b1e64d9f0"));
         assert!(!is_leak("id=000000000000"));
         assert!(!is_leak(&String::from_utf8_lossy(&key[..6])));
-    }
-
-    #[test]
-    fn one_character_of_a_secret_is_no_noticeable_difference() {
-        let is_noticeable = is_noticeable_difference;
-        assert!(!is_noticeable(
-            "invalid byte: U+004F 'O'",
-            "invalid byte: U+0050 'P'"
-        ));
-        assert!(is_noticeable("token Zq81 expired", "token Yr90 expired"));
-        assert!(is_noticeable("token ", "token Zq81"));
     }
 
     #[test]

@@ -37,6 +37,7 @@ mod service;
 mod skip;
 mod subject;
 mod suites;
+mod twin;
 mod untrusted;
 
 pub use harness::{Grant, Harness, HarnessError, Pinned};

@@ -1,18 +1,13 @@
-//! Finds a secret in a log or an error in an unknown encoding, by repeating the call with other secrets.
-//!
-//! A *twin* is the same call with all of its [secrets](Secrets) replaced. If both have the same
-//! outcome, their messages must be the same too.
-
-use std::collections::HashSet;
-
-use parking_lot::Mutex;
+//! Makes the [twin](crate::twin) of a key provider's call: its replay with all of its
+//! [secrets](Secrets) replaced.
 
 use super::{Baseline, Observed, Received, Recording, Secrets};
 use crate::alter::with_other_end;
 use crate::context::Context;
 use crate::generator::unquoted;
-use crate::leak::{MINIMUM_LENGTH, is_noticeable_difference};
+use crate::leak::MINIMUM_LENGTH;
 use crate::mutate::leaves;
+use crate::twin::{Comparison, Shown, Side, Tolerance};
 
 const VERIFIED: &str = "not covered: the service's secret in an unusual encoding, because the provider rejects a changed one";
 
@@ -55,8 +50,7 @@ pub(crate) struct Twins<'a> {
     /// reports the same positions in both.
     same: Recording,
     other: Recording,
-    /// The messages that are known to show no secret. Most failures repeat one of them.
-    cleared: Mutex<HashSet<String>>,
+    comparison: Comparison,
 }
 
 impl<'a> Twins<'a> {
@@ -86,7 +80,7 @@ impl<'a> Twins<'a> {
             secrets,
             same,
             other,
-            cleared: Mutex::new(HashSet::from([String::new()])),
+            comparison: Comparison::new(Tolerance::ParserErrors),
         }
     }
 
@@ -98,23 +92,23 @@ impl<'a> Twins<'a> {
         disturb: impl Fn(&Recording) -> Recording,
     ) -> bool {
         let text = output.of(observed);
-        if self.cleared.lock().contains(&text) {
+        if text.is_empty() || self.comparison.has_cleared(&text) {
             return false;
         }
         if self.secrets.occur_in(&text) {
             return true;
         }
 
-        let other = disturb(&self.other).replay(self.context);
-        let other_text = output.of(&other);
-        if other_text == text {
-            self.cleared.lock().insert(text);
-            return false;
-        }
-
-        let same = disturb(&self.same).replay(self.context);
-        let outcome = |call: &Observed| call.key.as_ref().err().map(|failure| failure.kind);
-        outcome(&same) == outcome(&other)
-            && is_noticeable_difference(&output.of(&same), &other_text)
+        self.comparison.shows_secret(self.context, &text, |side| {
+            let recording = match side {
+                Side::Original => &self.same,
+                Side::Twin => &self.other,
+            };
+            let replay = disturb(recording).replay(self.context);
+            Some(Shown {
+                text: output.of(&replay),
+                failures: vec![replay.key.err().map(|failure| failure.kind)],
+            })
+        })
     }
 }

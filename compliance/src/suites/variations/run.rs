@@ -12,7 +12,7 @@ use crate::check::is_refusal;
 use crate::context::Context;
 use crate::hosted::HostedEphemeral;
 use crate::service::{Traffic, Variation, take_credentials};
-use crate::subject::{Failure, Settings};
+use crate::subject::{Failure, FailureKind, Settings};
 
 /// One run of an example.
 pub(super) struct Run {
@@ -189,9 +189,9 @@ impl Calls {
         outputs
     }
 
-    /// For each call, whether it failed.
-    pub(super) fn outcomes(&self) -> Vec<bool> {
-        self.all.iter().map(|call| call.failure.is_some()).collect()
+    pub(super) fn failures(&self) -> Vec<Option<FailureKind>> {
+        let kind = |call: &Call| call.failure.as_ref().map(|failure| failure.kind);
+        self.all.iter().map(kind).collect()
     }
 
     pub(super) fn have_succeeded(&self) -> bool {

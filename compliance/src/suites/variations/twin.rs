@@ -1,11 +1,8 @@
-//! Repeats an example with other secrets, so that an output that shows one in an unknown encoding differs.
+//! Makes the [twin](crate::twin) of an example: the same example with other secrets.
 //!
 //! The secrets are those of the block, and each long value of a response that the component conceals,
 //! or that changes only the headers of a later request. Only their ends are changed, because the start
 //! of a token may be a public ID.
-
-use std::cell::RefCell;
-use std::collections::HashSet;
 
 use serde_json::Value;
 
@@ -14,23 +11,19 @@ use super::{Change, Original};
 use crate::alter::{SHORTEST_KEY, with_other_end};
 use crate::case::example::Example;
 use crate::context::Context;
-use crate::leak::is_noticeable_difference;
 use crate::service::{Field, Variation};
 use crate::subject::Settings;
+use crate::twin::{Comparison, Shown, Side, Tolerance};
 
 /// How many values of an example's responses are considered.
 const MAXIMUM_VALUES: usize = 16;
-
-/// How often a difference must recur, so that it is not due to a nonce.
-const CONFIRMATIONS: usize = 2;
 
 pub(super) struct Twin {
     example: Example,
     settings: Settings,
     /// The secret values of the responses.
     pub(super) received: Vec<String>,
-    /// The outputs that are known to show no secret. Most variations repeat one of them.
-    cleared: RefCell<HashSet<String>>,
+    comparison: Comparison,
 }
 
 impl Twin {
@@ -81,7 +74,7 @@ impl Twin {
             example: twin,
             settings: other,
             received,
-            cleared: RefCell::default(),
+            comparison: Comparison::new(Tolerance::ParserErrors),
         })
     }
 
@@ -92,33 +85,29 @@ impl Twin {
         change: Option<&Change<'_>>,
         output: &Output,
     ) -> bool {
-        if self.cleared.borrow().contains(&output.text) {
-            return false;
-        }
+        let context = original.context;
+        self.comparison.shows_secret(context, &output.text, |side| {
+            let run = match side {
+                Side::Original => {
+                    let variation = change.map_or(Variation::None, Change::variation);
+                    Run::new(context, original.example, &original.settings, variation)
+                }
+                Side::Twin => Run::new(
+                    context,
+                    &self.example,
+                    &self.settings,
+                    self.variation(change),
+                ),
+            };
 
-        let observe = |example, settings, variation| {
-            let calls = Run::new(original.context, example, settings, variation)?.calls;
+            let calls = run?.calls;
             let mut outputs = calls.outputs().into_iter();
             let same = outputs.find(|other| other.place == output.place)?;
-            Some((same.text, calls.outcomes()))
-        };
-        let is_confirmed = |_| {
-            let Some((other, outcomes)) =
-                observe(&self.example, &self.settings, self.variation(change))
-            else {
-                return false;
-            };
-            let variation = change.map_or(Variation::None, Change::variation);
-            is_noticeable_difference(&output.text, &other)
-                && observe(original.example, &original.settings, variation)
-                    == Some((output.text.clone(), outcomes))
-        };
-
-        let differs = (0..CONFIRMATIONS).all(is_confirmed);
-        if !differs {
-            self.cleared.borrow_mut().insert(output.text.clone());
-        }
-        differs
+            Some(Shown {
+                text: same.text,
+                failures: calls.failures(),
+            })
+        })
     }
 
     /// The same change for the twin, in which an emptied field may have another value.
