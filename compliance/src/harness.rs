@@ -368,6 +368,7 @@ impl Harness {
         grants: &[Grant],
         limits: &Limits,
     ) -> Result<LoadedRelease, Message> {
+        let limits = &self.with_deadline_of_test(limits);
         let request = Request {
             sha256: pin,
             grants: self.sandbox_grants(grants),
@@ -403,6 +404,15 @@ impl Harness {
         ] {
             limits.set(limit, limits.get(limit).max(budget));
         }
+        limits
+    }
+
+    /// Lets one call take as long as the whole test, which then ends without a verdict. A shorter
+    /// `deadline` would fail a correct component on a busy machine. Fuel still stops an endless loop.
+    fn with_deadline_of_test(&self, limits: &Limits) -> Limits {
+        let time = u64::try_from(self.options.time.as_millis()).unwrap_or(u64::MAX);
+        let mut limits = limits.clone();
+        limits.set(Limit::Deadline, limits.get(Limit::Deadline).max(time));
         limits
     }
 

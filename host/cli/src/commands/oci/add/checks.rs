@@ -178,7 +178,8 @@ pub(super) fn describe_generated(finding: &Finding) -> Option<Message> {
     })
 }
 
-/// A short form of the suite's report: the totals, and the details that the user must see.
+/// A short form of the suite's report: the totals, and the details that the user must see. A run
+/// without a verdict, as after a timeout, is an error, so that no advice blames the publisher for it.
 fn summarize(report: &Report) -> Result<String> {
     let results = report
         .result
@@ -238,4 +239,31 @@ fn tally(labels: &[&str]) -> String {
         }
     }
     counts.join(", ")
+}
+
+#[cfg(all(test, feature = "compiler"))]
+mod tests {
+    use std::time::Duration;
+
+    use keyhost_compliance::Harness;
+    use keyhost_compliance::runner::Options;
+
+    use super::{Staged, summarize};
+
+    #[test]
+    fn a_test_that_runs_out_of_time_blames_the_machine_and_not_the_publisher() {
+        let component = keyhost_components::named("static").expect("a bundled component");
+        let staged = Staged::new(component.bytes).expect("a temporary file");
+        let options = Options {
+            time: Duration::ZERO,
+            ..Options::default()
+        };
+        let harness = Harness::new().expect("an engine").with_options(options);
+
+        let error = summarize(&harness.test(&staged.path)).expect_err("no verdict");
+
+        let text = crate::error::explain(&error).to_string();
+        assert!(text.contains("try again on an idle machine"), "{text}");
+        assert!(!text.contains("publisher"), "{text}");
+    }
 }
