@@ -9,6 +9,7 @@ mod credentials;
 mod descriptor;
 mod ephemeral;
 mod examples;
+mod foreign_responses;
 mod hostile_metadata;
 mod kms;
 mod limits;

@@ -33,7 +33,7 @@ pub(crate) struct Example {
     pub(crate) token: Option<String>,
     /// The source of the helper's token.
     pub(crate) answer: Option<Answer>,
-    /// The helper, or the lease's `open`, returns an error.
+    /// The helper, the lease's `open`, or the request for a new key returns an error.
     pub(crate) fails: Option<Fails>,
     /// For a lease: the result of `open`, at 2027-01-15T08:00:00Z (Unix time 1800000000).
     pub(crate) open: Option<Open>,
@@ -63,7 +63,9 @@ impl Example {
             );
         }
 
-        let is_key = self.derives.is_some() || self.exchange.is_some();
+        let is_key = self.derives.is_some()
+            || self.exchange.is_some()
+            || (self.fails.is_some() && cases.provide.is_some());
         let is_helper = self.host.is_some() || self.token.is_some() || self.answer.is_some();
         if is_key && (is_helper || !self.http.is_empty()) {
             return Err("a key provider's example cannot have `host` or `http`");
@@ -94,7 +96,7 @@ impl Example {
             );
         }
         if !is_key && !is_helper && cases.ephemeral.is_none() {
-            return Err("this example needs either `host` or an [ephemeral] section");
+            return Err("this example needs `host`, or a [provide] or [ephemeral] section");
         }
 
         Ok(())

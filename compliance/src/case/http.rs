@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, Uri};
+use keyhost_sandbox::observer::PROXY_PAGE;
 use percent_encoding::percent_decode_str;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, de};
@@ -59,6 +60,14 @@ impl Entry {
     /// This entry, its `then`, and so on.
     pub(crate) fn with_followers(&self) -> impl Iterator<Item = &Self> {
         iter::successors(Some(self), |entry| entry.then.as_deref())
+    }
+
+    /// Replaces the response by a page of HTML with status 200, which lacks the service's headers.
+    pub(crate) fn respond_with_proxy_page(&mut self) {
+        let media_type = (CONTENT_TYPE, HeaderValue::from_static("text/html"));
+        self.status = StatusCode::OK;
+        self.response_headers = HeaderMap::from_iter([media_type]);
+        PROXY_PAGE.clone_into(&mut self.response);
     }
 
     /// The length of the entry's text in bytes, without its `then`.

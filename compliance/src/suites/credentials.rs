@@ -15,6 +15,7 @@ use keyhost_sandbox::observer::Outage;
 use keyhost_sandbox::plugins::credentials_helper::Change;
 use serde_json::Value;
 
+use super::foreign_responses;
 use super::variations::{intended_fallbacks, note_hidden_rejections, outage_traps};
 use crate::case::{Answer, HelperCase};
 use crate::check::{
@@ -48,7 +49,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     Check::new(
         "credentials/service-failure",
-        "If the service fails, the helper returns an error instead of another result, such as no token.",
+        "If the service fails, the helper returns an error instead of another result, such as no token. It takes neither a proxy's page nor an empty body for a token.",
         service_failure,
     ),
 ];
@@ -421,10 +422,11 @@ fn service_failure(context: &Context<'_>) -> CheckResult {
         }
     }
 
-    // If the main block passes, an example's block may still trap during an outage. Such traps are
-    // counted, because a count of zero would discard them and make the check not applicable.
+    // If the main block passes, an example's block may still fail during an outage. Those findings
+    // are counted, because a count of zero would discard them and make the check not applicable.
     if findings.is_empty() {
         findings = outage_traps(context);
+        findings.extend(foreign_responses::findings(context));
         count += findings.len();
     }
 

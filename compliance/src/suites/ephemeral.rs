@@ -92,7 +92,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     Check::new(
         "ephemeral/service-failure",
-        "If open, renew or close sends a request and the service fails, that call returns an error and can be repeated.",
+        "If open, renew or close sends a request and the service fails, that call returns an error and can be repeated. Open takes neither a proxy's page nor an empty body for a secret.",
         outages::service_failure,
     ),
 ];

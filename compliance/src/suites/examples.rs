@@ -3,7 +3,7 @@
 //! Generic checks cannot know the right result, such as which request an attribute should change.
 //! So an `[[example]]` takes the *main block* (that of `[provide]`, `[helper]` or `[ephemeral]`),
 //! may override its attributes, and states the results. A result that it omits is not checked. It
-//! also supplies the response to each request, so no example reaches a server.
+//! also supplies the response to each request, so no example of a helper or lease reaches a server.
 //!
 //! `examples/results` runs each example, and reports its first [`Difference`].
 //! `examples/attributes` asks for an example of each attribute.
@@ -224,6 +224,12 @@ fn run(context: &Context<'_>, example: &Example) -> Result<Order, Difference> {
     // `play` responds from the example's `http` entries. `finish` then reports any request that
     // was unexpected or missing.
     match component.kind() {
+        // The mock responds, so the example's attributes choose a response that must be refused.
+        PluginKind::KeyProvider if example.fails.is_some() => {
+            let result = component.provide(settings, None);
+            unless_failed("provide", example.fails.as_ref(), result)?;
+            Ok(Order::AsListed)
+        }
         PluginKind::KeyProvider => {
             let expected = example.derives.as_ref().ok_or(lacks("`derives`"))?;
             let actual = component

@@ -79,7 +79,13 @@ fn known_keys(context: &Context<'_>) -> CheckResult {
         // `metadata/valid` reports cases that return no key.
         let actual = provided.ok()?.key;
         is_exercised.set(true);
-        (actual != *expected).then(|| (hex::encode(expected), hex::encode(actual)))
+
+        let advice = if case.older_version {
+            "; read with the version that the metadata names, not with the newest"
+        } else {
+            ""
+        };
+        (actual != *expected).then(|| (hex::encode(expected) + advice, hex::encode(actual)))
     })?;
 
     if findings.is_empty() && !is_exercised.get() {

@@ -7,6 +7,7 @@ mod repeated_key;
 mod service_failure;
 mod stretching;
 mod unusual_bytes;
+mod unusual_secrets;
 
 use serde_json::Value;
 
@@ -108,7 +109,9 @@ fn round_trip(context: &Context<'_>) -> CheckResult {
         return completed([], "2 instances");
     }
 
-    if let Some(found) = unusual_bytes::check(context, &main) {
+    if let Some(found) =
+        unusual_bytes::check(context, &main).or_else(|| unusual_secrets::check(context))
+    {
         return completed([found], "");
     }
 

@@ -37,7 +37,16 @@ impl CredentialsHelper for Faulty {
             .send()?;
         let body = String::from_utf8_lossy(&response.body);
 
+        let mut headers = response.headers.iter();
+        let is_page = headers.any(|(name, value)| name == "content-type" && value == b"text/html");
+
         match (response.status, block.fault.as_str()) {
+            (200, "takes_page") if is_page => {
+                let line = body.lines().next().unwrap_or_default();
+                Ok(Answer::Fetched(conceal_text(line)))
+            }
+            (200, "hides_page") if is_page => Ok(Answer::Unknown),
+            (200, _) if is_page || body.is_empty() => Err("the response is no token".to_owned()),
             (200, "splits") => {
                 let start = body.split(':').next().unwrap_or_default();
                 Ok(Answer::Fetched(conceal_text(start)))

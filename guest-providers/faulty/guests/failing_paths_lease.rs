@@ -26,7 +26,13 @@ impl EphemeralResource for Faulty {
     }
 
     fn open(client: Client, _: Keys, now: u64) -> Result<Opened, String> {
-        let response = client.call("open", "")?;
+        let response = match client.call("open", "") {
+            // An error without a status is one of the parser.
+            Err(error) if client.fault == "takes_any_body" && error.contains("JSON") => {
+                json!({ "key": "none", "end": "2027-01-15T09:00:00Z" })
+            }
+            result => result?,
+        };
         let [id, key, end] =
             ["id", "key", "end"].map(|name| response[name].as_str().unwrap_or_default());
         let name = match client.fault.as_str() {

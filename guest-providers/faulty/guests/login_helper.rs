@@ -58,6 +58,7 @@ impl CredentialsHelper for Faulty {
 fn text(request: Request) -> Result<String, String> {
     let response = request.send()?;
     match response.status {
+        200 if response.body.starts_with(b"<") => Err("the response is a page".to_owned()),
         200 => Ok(String::from_utf8_lossy(response.body.trim_ascii()).into_owned()),
         status => Err(format!("status {status}")),
     }

@@ -45,6 +45,9 @@ struct List {
 struct Item {
     id: String,
     value: String,
+    /// Whether the value is only a placeholder.
+    #[serde(default)]
+    hidden: bool,
 }
 
 impl Plugin for Store {
@@ -75,6 +78,15 @@ impl KeyProvider for Store {
         let session = Session::log_in(&block, &credential)?;
 
         let is_new = stored.is_none();
+        if block.variant == "makes_up_secret" && is_new && session.newest_version().is_err() {
+            let metadata = Metadata {
+                version: 1,
+                salt: [0; 16],
+                extra: Value::Null,
+            };
+            return Ok((conceal_key(&random_bytes(32)), metadata));
+        }
+
         let mut metadata = match stored {
             Some(stored) => stored,
             None => Metadata {
@@ -83,13 +95,16 @@ impl KeyProvider for Store {
                 extra: Value::Null,
             },
         };
-        let Item { id, value } = match block.variant.as_str() {
+        let Item { id, value, .. } = match block.variant.as_str() {
             "fetches_latest" if is_new => session.item("latest")?,
+            "reads_latest" if !is_new => session.item("latest")?,
             _ => session.item(&metadata.version.to_string())?,
         };
 
         let secret = match block.variant.as_str() {
             "truncates" => &value.as_bytes()[..16],
+            "trims" => value.trim().as_bytes(),
+            "trims_new_secret" if is_new => value.trim().as_bytes(),
             _ => value.as_bytes(),
         };
         let label = match block.variant.as_str() {
@@ -129,6 +144,9 @@ impl KeyProvider for Store {
 
         let extra = match block.variant.as_str() {
             "stores_secret" => secret.iter().rev().copied().collect(),
+            "stores_first_characters" => value[..4].into(),
+            "stores_last_characters" => value[value.len() - 4..].into(),
+            "stores_short_hash" => reveal(&derive("hint", 16))[..2].into(),
             "masks_with_salt" => xor(secret, &salt).into(),
             "stores_key" => reveal(&derive(LABEL, 32)).into_iter().rev().collect(),
             "stores_start_of_key" => reveal(&derive(LABEL, 16)).into(),
@@ -252,6 +270,7 @@ impl<'a> Session<'a> {
             Item {
                 id: String::new(),
                 value: String::from_utf8_lossy(&response.body).into_owned(),
+                hidden: false,
             }
         } else if self.block.variant == "names_client" {
             self.get(&format!("{version}/for/{}", self.client))?
@@ -260,6 +279,9 @@ impl<'a> Session<'a> {
             self.get(version)?.json()?
         };
 
+        if item.hidden && self.block.variant != "takes_placeholder" {
+            return Err(Error::failure("the secret is hidden"));
+        }
         if item.value.len() < 16 && self.block.variant != "raw_any_length" {
             return Err(Error::failure("the secret is too short"));
         }

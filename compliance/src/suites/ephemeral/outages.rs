@@ -20,7 +20,7 @@ use crate::interruption::{self, Interruption, OUTAGES};
 use crate::service::Variation;
 use crate::skip::Skip;
 use crate::subject::Failure;
-use crate::suites::variations;
+use crate::suites::{foreign_responses, variations};
 
 pub(super) fn service_failure(context: &Context<'_>) -> CheckResult {
     if !first_cycle(context)?.is_remote {
@@ -60,9 +60,10 @@ pub(super) fn service_failure(context: &Context<'_>) -> CheckResult {
 
     findings.extend(retries);
 
-    // If the main block passes, the block of an example may still trap during an outage.
+    // If the main block passes, the block of an example may still fail during an outage.
     if findings.is_empty() {
         findings = variations::outage_traps(context);
+        findings.extend(foreign_responses::findings(context));
     }
 
     variations::note_hidden_rejections(context, |rejection| hides_rejection(context, rejection));

@@ -50,15 +50,16 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
         return not_applicable("no attribute can change");
     }
 
-    let declarable = changes
-        .other_key
-        .iter()
-        .map(|(name, finding)| DeclarableFinding {
+    let declarable = changes.other_key.iter().map(|(name, offline)| {
+        // Offline, only the first request shows, which may be a login that rightly differs.
+        let finding = changes.other_key_with_mock.get(name).unwrap_or(offline);
+        DeclarableFinding {
             declaration: Declaration::SelectsKey,
             name: name.clone(),
             may_lack_case: false,
             finding: suggest_second_identity(generated, changes, name, finding),
-        });
+        }
+    });
     let mut findings: Vec<_> = changes.wrong_parameters.values().cloned().collect();
     findings.extend(generated.apply_declarations(declarable.collect()));
 

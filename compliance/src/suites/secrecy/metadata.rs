@@ -25,12 +25,15 @@ use crate::recording::{Baseline, Input, Observed, Received, Recording, RoundTrip
 
 const VERBATIM: &str = "a secret in the metadata, which is stored unencrypted";
 
-/// How many bytes of a secret are changed, one at a time. Every second one is left out, because
-/// neighbours may share a character of an encoding.
-const PROBES: usize = 32;
+/// How many bytes at the start of a secret are changed, one at a time. Every second one is left out,
+/// because neighbours may share a character of an encoding.
+const LEADING_PROBES: usize = 32;
 
-/// How many of them must each change their own piece of the metadata.
-const MINIMUM_PIECES: usize = 4;
+/// The same for its end, which a provider may store as a hint.
+const TRAILING_PROBES: usize = 4;
+
+/// How many of them must each change their own piece of the metadata. That finds four characters.
+const MINIMUM_PIECES: usize = 2;
 
 pub(super) fn leaks(context: &Context<'_>) -> Vec<Finding> {
     let Ok(main) = RoundTrip::of_main_block(context) else {
@@ -181,12 +184,8 @@ impl Probe<'_> {
     /// One of the `candidates`, if enough bytes of `input` each change a piece of them that no other
     /// byte changes.
     fn follows_pieces(&self, input: &Input, mut candidates: BTreeSet<String>) -> Option<String> {
-        let positions = key_ranges(&input.bytes).into_iter().flatten();
         let mut probes: Vec<Parts> = Vec::new();
-        for position in self
-            .context
-            .until_timeout(positions.step_by(2).take(PROBES))
-        {
+        for position in self.context.until_timeout(probed_positions(&input.bytes)) {
             if candidates.is_empty() {
                 return None;
             }
@@ -211,6 +210,15 @@ impl Probe<'_> {
         let changed = input.replace(&self.recording, other).replay(self.context);
         changed_parts(&self.usual, &changed)
     }
+}
+
+fn probed_positions(secret: &[u8]) -> Vec<usize> {
+    let all = key_ranges(secret).into_iter().flatten();
+    let mut positions: Vec<_> = all.step_by(2).collect();
+    if positions.len() > LEADING_PROBES + TRAILING_PROBES {
+        positions.drain(LEADING_PROBES..positions.len() - TRAILING_PROBES);
+    }
+    positions
 }
 
 /// Empty if the `changed` call gave no metadata.

@@ -5,7 +5,7 @@
 //! may log in again, log out, or ask why it failed, all with POST. So a request counts only if it names
 //! the key and says that it changes something:
 //!
-//! - Its path or a value has a verb such as `rotate`.
+//! - Its path, a field or a new header has a verb such as `rotate`.
 //! - It has a method such as DELETE, or a verb such as `wrap`, that the successful read does not have.
 //!   Some services take PUT for every call, or have `wrap` in each path.
 //! - It is a POST to a path that the successful read gets, as when a missing secret is stored.
@@ -66,15 +66,15 @@ fn change(
     let names_key = selectors
         .iter()
         .any(|selector| sent.has_name(&selector.value));
-    let own = words(sent, selectors);
+    let usual = &reading.usual.replayed;
+    let own = words(sent, selectors, usual);
     if method.is_safe() || !names_key || TEMPORARY.iter().any(|word| own.contains(*word)) {
         return None;
     }
 
-    let usual = &reading.usual.replayed;
     let usual_words: BTreeSet<_> = usual
         .iter()
-        .flat_map(|usual| words(usual, selectors))
+        .flat_map(|usual| words(usual, selectors, &[]))
         .collect();
     let new_verbs = WRITING
         .into_iter()
@@ -100,16 +100,23 @@ fn change(
     is_changing_method.then(|| method.to_string())
 }
 
-/// The words with which a request may name its operation, in lower case.
-fn words(sent: &ReplayedRequest, selectors: &[Selector<'_>]) -> BTreeSet<String> {
+/// The words with which a request may name its operation, in lower case. Some services name it in a
+/// header. One that a `usual` request has too, such as `user-agent`, does not.
+fn words(
+    sent: &ReplayedRequest,
+    selectors: &[Selector<'_>],
+    usual: &[ReplayedRequest],
+) -> BTreeSet<String> {
     let fields = Value::from(sent.fields());
     let values = leaves(&fields)
         .into_iter()
         .filter_map(|(_, value)| value.as_str());
-    // AWS names the operation in this header.
-    let target = sent.request.headers().get("x-amz-target");
+    let headers = sent.request.headers().iter().filter(|(name, value)| {
+        let mut requests = usual.iter();
+        requests.all(|usual| usual.request.headers().get(*name) != Some(value))
+    });
     let texts = values
-        .chain(target.and_then(|target| target.to_str().ok()))
+        .chain(headers.filter_map(|(_, value)| value.to_str().ok()))
         .chain(sent.request.uri().path().split('/'))
         .filter(|text| text.len() <= LONGEST_OPERATION);
 

@@ -39,17 +39,22 @@ fn other_master_key(
         return None;
     }
 
-    let dropped = call
-        .usual
-        .replayed
-        .iter()
-        .find_map(|usual| dropped_selector(selectors, usual, replay))?;
+    let (name, actual) = call.usual.replayed.iter().find_map(|usual| {
+        let name = dropped_selector(selectors, usual, replay)?.attribute;
+        let is_replaced =
+            |request: &ReplayedRequest| !request.has_failed && request.position == usual.position;
+        let actual = if replay.replayed.iter().any(is_replaced) {
+            format!("a key from requests without the block's `{name}`")
+        } else {
+            format!("a key, although no request with the block's `{name}` succeeded")
+        };
+        Some((name, actual))
+    })?;
 
-    let name = dropped.attribute;
     Some(Finding::new(
         format!("{}, if {fault}", call.name),
         format!("an error, or a retry with the block's `{name}`; never fall back to another value"),
-        format!("a key from requests without the block's `{name}`"),
+        actual,
     ))
 }
 

@@ -55,6 +55,7 @@ struct Stored<'a> {
     name: &'a str,
     settings: Settings,
     metadata: Value,
+    known_key: Option<&'a [u8]>,
     is_older: bool,
 }
 
@@ -78,7 +79,12 @@ impl<'a> Versions<'a> {
         let older = own.iter().filter(|case| case.is_older).take(MAXIMUM_OLDER);
         let older_reads = older.filter_map(|case| {
             let read = Baseline::of_metadata(context, &case.settings, &case.metadata.to_string());
-            Some((case.name, read.ok()?))
+            // A read that ignores the stored version gets the newest secret, although the new key is
+            // right. `metadata/known-keys` reports that.
+            let is_right = |read: &Baseline| {
+                case.known_key.is_none() || read.usual.key_bytes().as_deref() == case.known_key
+            };
+            Some((case.name, read.ok().filter(is_right)?))
         });
         let mut versions = Self {
             context,
@@ -300,6 +306,7 @@ fn stored_cases<'a>(context: &Context<'a>) -> Vec<Stored<'a>> {
                 name: &case.name,
                 metadata: serde_json::from_str(case.metadata.as_deref()?).ok()?,
                 settings: context.settings(&case.attributes).ok()?,
+                known_key: case.decryption_key.as_deref(),
                 is_older: case.older_version,
             })
         })
