@@ -20,6 +20,7 @@ pub(super) mod own_block;
 
 mod added_fields;
 mod backups;
+mod unretired;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -59,7 +60,6 @@ use super::state_resolution::backend::describe_truncated;
 use super::state_resolution::neighbour;
 use super::state_resolution::passed_over::PassedOver;
 use super::state_resolution::resolver::Unit;
-use super::team_commands::unretired_removal;
 
 /// The encryption of one state.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -215,7 +215,7 @@ impl Module<'_> {
             // The remedy for a reverted retirement is to restore it, and not to repeat it.
             found.extend(match providers.teams().undone_retirement(&team.block) {
                 Some(message) => Some(Finding::new(Kind::Exposure, "team", message)),
-                None => unretired_removal(&team),
+                None => unretired::unretired_removal(&team),
             });
         }
         // The `rekey` that an outdated state needs covers its backups too.

@@ -7,7 +7,6 @@ mod cleanup;
 mod draft;
 mod edit;
 mod exposure;
-mod history;
 mod key_files;
 mod merge;
 mod new_member;
@@ -20,7 +19,6 @@ mod sharing;
 mod sops;
 mod summary;
 mod unreached;
-mod unretired;
 mod var_files;
 mod verify;
 
@@ -41,7 +39,7 @@ use keyhost_team::contents::Contents;
 use keyhost_team::file::KeyFile;
 use keyhost_team::keys::PrivateKeys;
 use keyhost_team::metadata::GenerationRef;
-use keyhost_team::{TeamBlock, has_varying_file};
+use keyhost_team::{TeamBlock, has_varying_file, history};
 
 use crate::state_resolution::state_list::StateList;
 
@@ -60,7 +58,6 @@ pub use setup::{Setup, consequences, is_convertible, passphrases};
 pub use sops::{SopsFile, SopsMembers};
 pub use summary::{GenerationSummary, KeySummary, Summary};
 pub use unreached::{CONFIRM_UNEXAMINED, unlocated_lines};
-pub(crate) use unretired::unretired_removal;
 
 /// The key file of a `key_provider "team"` block.
 pub struct TeamKey<'a> {

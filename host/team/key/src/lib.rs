@@ -19,6 +19,7 @@ pub mod contents;
 pub mod copies;
 pub mod error;
 pub mod file;
+pub mod history;
 pub mod keys;
 pub mod member;
 pub mod metadata;

@@ -9,15 +9,14 @@ use std::collections::BTreeSet;
 use keyhost_config::reference::Address;
 use keyhost_secrets::message::{command, message};
 use keyhost_secrets::shown_text::sanitize;
-use keyhost_team::Team;
 use keyhost_team::contents::{Contents, Removal};
+use keyhost_team::{Team, history};
 
-use super::history;
 use crate::findings::{Finding, Kind};
 
 /// The finding for a key file that accepts a generation which a removed member knows. Its subject
 /// is the file's name.
-pub(crate) fn unretired_removal(team: &Team) -> Option<Finding> {
+pub(super) fn unretired_removal(team: &Team) -> Option<Finding> {
     let names = possible_forgers(&team.file.contents);
     if names.is_empty() {
         return None;

@@ -21,14 +21,14 @@
 
 use std::collections::BTreeSet;
 
-use keyhost_team::contents::{Generation, Removal};
-use keyhost_team::metadata::{GenerationRef, Id};
-use keyhost_team::notes::Notes;
+use crate::contents::{Generation, Removal};
+use crate::metadata::{GenerationRef, Id};
+use crate::notes::Notes;
 
 /// The generations that the holders removed in generation `removal_id` cannot know. They are
 /// assumed to know all others. The last of `all` must be the current one, which only the present
 /// members get.
-pub(super) fn unknown_to(all: &[Generation], removal_id: &Id) -> BTreeSet<Id> {
+pub fn unknown_to(all: &[Generation], removal_id: &Id) -> BTreeSet<Id> {
     let mut unknown = unknown_by_numbering_or_note(all, removal_id);
     unknown.extend(all.last().map(|current| current.reference.id));
     unknown
@@ -48,7 +48,7 @@ fn unknown_by_numbering_or_note(all: &[Generation], removal_id: &Id) -> BTreeSet
 
 /// Whether `generation` needs no note to be unknown to the holders removed in `removal_id`, given
 /// the earlier generations that are `unknown` to them.
-pub(super) fn is_unknown_by_numbering(
+pub fn is_unknown_by_numbering(
     all: &[Generation],
     generation: &Generation,
     removal_id: &Id,
@@ -67,13 +67,13 @@ pub(super) fn is_unknown_by_numbering(
 ///
 /// The evidence is a retired predecessor. But a merge can bring one in from another branch, or
 /// retire one itself. The removal then has the note `is_pending`, until `retire` does run.
-pub(super) fn is_removal_retired(all: &[Generation], removal: &Generation) -> bool {
+pub fn is_removal_retired(all: &[Generation], removal: &Generation) -> bool {
     follows_retired(all, removal) && !removal.notes.is_pending
 }
 
 /// Whether a predecessor is retired. Any one counts, because the file does not say which of them
 /// `generation` was started from.
-pub(super) fn follows_retired(all: &[Generation], generation: &Generation) -> bool {
+pub fn follows_retired(all: &[Generation], generation: &Generation) -> bool {
     predecessors(all, generation)
         .iter()
         .any(|earlier| earlier.is_retired)
@@ -90,7 +90,7 @@ fn predecessors<'a>(all: &'a [Generation], generation: &Generation) -> &'a [Gene
 
 /// Appends a generation, which no holder that was removed so far learns. `reference` must have the
 /// next number.
-pub(super) fn append(all: &mut Vec<Generation>, reference: GenerationRef, removed: Vec<Removal>) {
+pub fn append(all: &mut Vec<Generation>, reference: GenerationRef, removed: Vec<Removal>) {
     let mut new = Generation {
         reference,
         is_retired: false,
@@ -112,7 +112,7 @@ pub(super) fn append(all: &mut Vec<Generation>, reference: GenerationRef, remove
 }
 
 /// Retires all generations but the current one, and with them every removal.
-pub(super) fn retire(all: &mut [Generation]) {
+pub fn retire(all: &mut [Generation]) {
     for (age, generation) in all.iter_mut().rev().enumerate() {
         generation.is_retired = age > 0;
         generation.notes.is_pending = false;
