@@ -34,7 +34,7 @@ use keyhost_sandbox::plugins::component::Component;
 use keyhost_secrets::message::Message;
 use keyhost_secrets::terminal;
 use keyhost_storage::Storage;
-use keyhost_tofu::{Encryption, defaults, unit};
+use keyhost_tofu::{Encryption, checkout, defaults, unit};
 use parking_lot::Mutex;
 use serde_json::{Map, Value};
 
@@ -208,6 +208,11 @@ impl Global {
 
     pub(crate) fn log_sink(&self) -> Arc<StderrLog> {
         Arc::new(StderrLog::new(self.log).with_service_entries(self.logs_service_entries))
+    }
+
+    /// The files on disk, for the checks.
+    pub(crate) fn working_directory(&self) -> checkout::Source {
+        checkout::Source::working_directory(self.cache_dir.clone().or_else(defaults::cache))
     }
 
     /// The compile cache, in `--cache-dir` or the default directory.

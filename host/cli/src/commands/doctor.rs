@@ -4,21 +4,23 @@
 //! exit code of the first one.
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Once;
 
 use keyhost_config::Config;
+use keyhost_config::lookup::relative_to;
+use keyhost_config::paths::{canonical, identity};
 use keyhost_keys::key_provider::KeyProviders;
 use keyhost_secrets::message::{Message, command, message};
 use keyhost_secrets::shown_text;
-use keyhost_secrets::threads::side_by_side;
+use keyhost_tofu::checkout::Checkout;
 use keyhost_tofu::doctor::{self, Doctor, Row};
-use keyhost_tofu::findings::{CheckingCommand, Checkout, Content, Finding, Kind};
+use keyhost_tofu::findings::{self, CheckingCommand, Finding, Kind};
 use keyhost_tofu::team_commands::Selector;
-use keyhost_tofu::{Agent, Options};
+use keyhost_tofu::{Agent, Options, defaults};
 
 use super::findings::Wording;
-use super::init::{lists, own_config, passphrase};
+use super::init::lists;
 use crate::cli::{self, Global, Search};
 use crate::color::Color;
 use crate::error::{self, CommandEnded, Error, Result, UsageError};
@@ -26,7 +28,7 @@ use crate::signals::Work;
 use crate::{advice, files, modules, signals};
 
 pub(crate) fn run(global: &Global, command: &cli::Doctor) -> Result<()> {
-    let mut report = Report::default();
+    let mut report = Report::new();
     let for_states = global.searching(Search::States);
     if command.offline {
         report.add_checkout(&for_states)?;
@@ -48,15 +50,24 @@ pub(crate) fn run(global: &Global, command: &cli::Doctor) -> Result<()> {
     modules::check_interrupt()
 }
 
-#[derive(Default)]
 struct Report {
+    /// Decides which findings are problems.
+    check: CheckingCommand,
     text: String,
     /// The exit code of the first problem.
     exit_code: Option<u8>,
 }
 
 impl Report {
-    /// Adds the findings that need no key and no backend.
+    fn new() -> Self {
+        Self {
+            check: CheckingCommand::Doctor,
+            text: String::new(),
+            exit_code: None,
+        }
+    }
+
+    /// Adds the findings that need no key and no backend. In a repository, those are the next commit's.
     fn add_checkout(&mut self, global: &Global) -> Result<()> {
         // The configuration may come from a stranger's pull request.
         keyhost_config::forbid_commands();
@@ -65,28 +76,49 @@ impl Report {
         if files::is_standard_stream(&path) {
             return Err(UsageError::new("--offline needs the configuration in a file").into());
         }
-        let checkout = Checkout::read(module_of(&path), &path, global.named_config().is_some());
 
-        // A repository may have configurations only in its subdirectories. If it has none at all,
-        // loading says where one was expected.
-        let configs = checkout.configs().len();
-        if configs == 0 {
-            global.load_config()?;
+        // Only a relative path leads to the staged version of a file.
+        let named = global.named_config();
+        let global = &Global {
+            config: named.as_deref().map(from_working_directory),
+            ..global.clone()
+        };
+        let is_named = named.is_some();
+        let on_disk = global.working_directory();
+        let index = on_disk.enter_index(module_of(&path), &path, is_named)?;
+        let source = index.as_ref().unwrap_or(&on_disk);
+
+        let path = global.config_path();
+        let inputs = global.inputs()?;
+        let checkout = Checkout::read(source, module_of(&path), &path, is_named, &inputs);
+
+        // A hook also runs on a branch from before the repository used keyhost. Outside Git,
+        // loading says where a configuration was expected.
+        if !checkout.has_config() {
+            if index.is_none() {
+                global.load_config()?;
+            }
+            let text = message!("there is no {} to check", defaults::CONFIG);
+            self.add_row("ok", Color::Green, "checkout", &text);
+            return Ok(());
         }
 
-        let inputs = global.inputs()?;
-        let directory = Path::new(".").join(module_of(&path));
-        let (mut findings, unlisted) = side_by_side(
-            || checkout.findings(&inputs, Content::FilesAndStaged),
-            || lists::unlisted(global, &directory),
-        );
-        findings.extend(unlisted?);
-        if findings.is_empty() {
+        if index.is_some() {
+            self.check = CheckingCommand::Hook;
+        }
+        let mut found = findings::search(&checkout, &mut lists::inventory(global)?);
+        if found.iter().any(|finding| finding.kind.fails(self.check)) {
+            found.extend(findings::unstaged_changes(&checkout));
+        } else {
             let text = "no problem in the configurations, pins, lists of states, guards or files";
+            let text = if found.is_empty() {
+                text
+            } else {
+                "no problem in what Git tracks"
+            };
             self.add_row("ok", Color::Green, "checkout", &Message::new(text));
         }
-        let rows = findings.into_iter().map(Row::Finding).collect();
-        self.add_rows(global, None, rows);
+        self.add_rows(global, None, found.into_iter().map(Row::Finding).collect());
         Ok(())
     }
 
@@ -117,18 +149,16 @@ impl Report {
             options,
             module: has_module.then(|| module_of(&path)),
             is_under_exec,
-            generated_passphrase: &own_config(global).with_file_name(passphrase::FILE),
+            source: &global.working_directory(),
             cache: &|| global.cache(),
             log: global.log_sink(),
             before_lease: &defer_interrupts,
         };
-        let mut rows = doctor.examine();
-        if let Some(module) = doctor.module {
-            match lists::unlisted(global, &Path::new(".").join(module)) {
-                Ok(findings) => rows.extend(findings.into_iter().map(Row::Finding)),
-                Err(error) => self.add_error("list", &error),
-            }
-        }
+        let mut inventory = match has_module.then(|| lists::inventory(global)).transpose() {
+            Ok(inventory) => inventory,
+            Err(error) => return self.add_error("module", &error),
+        };
+        let rows = doctor.examine(inventory.as_mut());
         self.add_rows(global, Some(&global.key_providers(&config)), rows);
     }
 
@@ -154,7 +184,7 @@ impl Report {
     }
 
     fn add_finding(&mut self, finding: &Finding, message: Message) {
-        if finding.kind.fails(CheckingCommand::Doctor) {
+        if finding.kind.fails(self.check) {
             let code = error::exit_code_for(finding.blame);
             self.add_problem(&finding.subject, message, code);
         } else {
@@ -189,6 +219,13 @@ impl Report {
             None => Ok(()),
         }
     }
+}
+
+fn from_working_directory(path: &Path) -> PathBuf {
+    if path.is_relative() {
+        return path.to_owned();
+    }
+    Path::new(".").join(relative_to(&canonical(Path::new("")), &identity(path)))
 }
 
 /// The module in the working directory, or the one that `--config` names.

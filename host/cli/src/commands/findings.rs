@@ -34,7 +34,7 @@ impl<'a> Wording<'a> {
             match &finding.detail {
                 Detail::File(..) => files += 1,
                 Detail::Unguarded(module) => unguarded.push(module.clone()),
-                Detail::Message(_) => {}
+                Detail::Message(_) | Detail::UnlistedUnit(..) => {}
             }
         }
 
@@ -50,7 +50,7 @@ impl<'a> Wording<'a> {
     /// One `keyhost init` guards many modules, so the first of them gets the messages for all.
     pub(super) fn messages(&mut self, finding: &Finding) -> Vec<Message> {
         match &finding.detail {
-            Detail::Message(message) => vec![message.clone()],
+            Detail::Message(message) | Detail::UnlistedUnit(_, message) => vec![message.clone()],
             Detail::File(file, help) => {
                 let advice = self.advice.clone();
                 let message = match self.providers {

@@ -20,7 +20,8 @@ use keyhost_secrets::message::{Message, Rule, message};
 use keyhost_secrets::terminal;
 use keyhost_tofu as tofu;
 use keyhost_tofu::as_recovery_drill;
-use keyhost_tofu::findings::{CheckingCommand, Checkout, Content, Finding, Kind};
+use keyhost_tofu::checkout::Checkout;
+use keyhost_tofu::findings::{self, CheckingCommand, Finding, Kind};
 use keyhost_tofu::team_commands::{
     Access, AccessReport, CONFIRM_UNEXAMINED, Exposures, Who, state_access, takes_value,
     unlocated_lines,
@@ -51,8 +52,9 @@ pub(crate) fn run(global: &Global, command: &Status) -> Result<()> {
     let mut inventory =
         modules::inventory_with_options(global, &command.modules, encryption, migration)?;
 
+    let source = global.working_directory();
     let mut report = Report::default();
-    report.findings.exposures = Exposures::for_check(purpose);
+    report.findings.exposures = Exposures::for_check(purpose, &source);
     let scanned = modules::scan(global, &mut inventory, &command.modules, purpose)?;
     let gaps = modules::visit(
         &command.modules,
@@ -79,12 +81,13 @@ pub(crate) fn run(global: &Global, command: &Status) -> Result<()> {
     }
     // `--key-file` leaves out other keys' modules, and a drill tests only the recovery key.
     if command.check && command.modules.key_file.is_none() && !is_drill {
+        let config = global.config_path();
+        let is_named = global.named_config().is_some();
+        let inputs = global.inputs()?;
         for directory in &command.modules.directories {
-            let is_named = global.named_config().is_some();
-            let checkout = Checkout::read(directory, &global.config_path(), is_named);
-            report
-                .findings
-                .extend(checkout.file_findings(Content::Files));
+            let checkout = Checkout::read(&source, directory, &config, is_named, &inputs);
+            let found = findings::search(&checkout, &mut inventory);
+            report.findings.add_checkout(found);
         }
     }
 

@@ -43,6 +43,7 @@ fn each_module_of_the_tofu_crate_uses_only_those_before_it() {
         "server",
         "inventory",
         "safeguards",
+        "checkout",
         "findings",
         "status",
         "rekey",

@@ -12,6 +12,9 @@ pub use super::state_resolution::standalone::named_config;
 /// The name of the configuration file in the working directory.
 pub const CONFIG: &str = lookup::FILE_NAME;
 
+/// The name of the file beside the configuration that has a generated passphrase.
+pub const PASSPHRASE_FILE: &str = "keyhost.passphrase";
+
 /// [`named_config`], or else the result of the [lookup], or else [`CONFIG`].
 pub fn config() -> PathBuf {
     named_config()

@@ -26,7 +26,9 @@ use keyhost_sandbox::component::cache::Cache;
 use keyhost_secrets::message::Message;
 
 use crate::agent::{Agent, Options};
-use crate::findings::{Checkout, Content, Detail, Finding, Kind};
+use crate::checkout::{Checkout, Source};
+use crate::findings::{self, Detail, Finding, Kind};
+use crate::inventory::Inventory;
 use crate::safeguards::diagnosis;
 
 pub use clients::of_machine;
@@ -55,8 +57,8 @@ pub struct Doctor<'a> {
     pub module: Option<&'a Path>,
     /// Whether the keys come from the agent of an enclosing `keyhost exec`.
     pub is_under_exec: bool,
-    /// The passphrase file that `keyhost init` would have written.
-    pub generated_passphrase: &'a Path,
+    /// Has the files around the module.
+    pub source: &'a Source,
     /// Returns the compile cache.
     pub cache: &'a dyn Fn() -> Cache,
     /// Receives the components' logs.
@@ -71,12 +73,20 @@ struct Report {
 }
 
 impl Doctor<'_> {
-    /// Runs every trial, and adds the findings of the module's [`Checkout`].
-    pub fn examine(&self) -> Vec<Row> {
+    /// Runs every trial, and adds the findings of the module's [`Checkout`]. `inventory` evaluates
+    /// the backends there, and is needed only if there is a module.
+    pub fn examine(&self, inventory: Option<&mut Inventory<'_>>) -> Vec<Row> {
         let mut report = Report::default();
         let providers = self.providers();
+        let checkout = Checkout::read(
+            self.source,
+            self.module.unwrap_or(Path::new("")),
+            &self.options.path,
+            !self.options.lookup,
+            &self.options.inputs,
+        );
 
-        self.try_keys(&providers, &mut report);
+        self.try_keys(&providers, &checkout, &mut report);
         self.check_components(&mut report);
         team::check(&providers, &mut report);
         if !self.is_under_exec {
@@ -86,8 +96,9 @@ impl Doctor<'_> {
             report.note("key", advice);
         }
 
-        if let Some(module) = self.module {
-            self.check_module(module, &mut report);
+        if let Some((module, inventory)) = self.module.zip(inventory) {
+            self.decrypt_local_states(module, &checkout, &mut report);
+            self.search(&checkout, inventory, &mut report);
         }
         self.try_plugins(&mut report);
         self.withdraw_repeated_refusals(&mut report);
@@ -99,13 +110,12 @@ impl Doctor<'_> {
         self.options.key_providers(self.config)
     }
 
-    /// Decrypts the local states in and below `module`, and examines the files there.
-    fn check_module(&self, module: &Path, report: &mut Report) {
+    /// Decrypts the local states in and below `module`.
+    fn decrypt_local_states(&self, module: &Path, checkout: &Checkout, report: &mut Report) {
         let agent = match Agent::new(self.options.clone()) {
             Ok(agent) => agent,
             Err(error) => return report.fail(Kind::Configuration, "module", &error),
         };
-        let checkout = Checkout::read(module, &self.options.path, !self.options.lookup);
 
         let start = Path::new(".").join(module);
         let mut states = Vec::new();
@@ -121,10 +131,12 @@ impl Doctor<'_> {
         for state in states {
             report.add(Finding::of_file(Kind::OutdatedState, state));
         }
+    }
 
+    fn search(&self, checkout: &Checkout, inventory: &mut Inventory<'_>, report: &mut Report) {
         // The trials have reported the faults of this configuration's own blocks.
-        let own = crate::findings::of_config(self.config);
-        for finding in checkout.findings(&self.options.inputs, Content::Files) {
+        let own = findings::of_config(self.config);
+        for finding in findings::search(checkout, inventory) {
             if finding.kind != Kind::Configuration || !own.contains(&finding) {
                 report.add(finding);
             }

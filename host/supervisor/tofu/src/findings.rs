@@ -4,27 +4,87 @@
 //! decided for itself what counts, one would pass where another fails. So whatever is wrong, or
 //! could not be examined, is a [`Finding`], and [`Kind::fails`] alone says which commands it fails.
 //!
-//! [`Checkout::findings`] has those that need no key and no backend. [`Status::findings`] adds those
-//! of a state that was read, and [`doctor`](crate::doctor) those of the keys and plugins.
+//! [`search`] finds those that need no key and no backend, and every check runs all of it.
+//! [`Status::findings`] adds those of a state that was read, and [`doctor`](crate::doctor) those of
+//! the keys and plugins.
 //!
 //! [`Status::findings`]: crate::Status::findings
 
-mod checkout;
+pub(crate) mod exposure;
+pub(crate) mod secret_files;
+
 mod configs;
 mod files;
 mod guards;
-pub(crate) mod plaintext;
+mod lists;
 mod private_keys;
 
-use keyhost_keys::error::{Blame, Error};
-use keyhost_secrets::message::{Advice, Explain, Message};
+#[cfg(test)]
+mod tests;
 
+use std::path::PathBuf;
+
+use keyhost_config::paths::shown;
+use keyhost_keys::error::{Blame, Error};
+use keyhost_secrets::message::{Advice, Explain, Message, message};
+use keyhost_secrets::threads::{map_on_cores, side_by_side};
+
+use crate::checkout::Checkout;
+use crate::inventory::Inventory;
 use crate::safeguards::diagnosis;
 use crate::safeguards::guard::Unguarded;
 
-pub use checkout::{Checkout, Content};
-pub(crate) use configs::{component_subject, of_config, of_key_file, of_location, refusal};
+pub(crate) use configs::{component_subject, of_config, of_key_file, refusal};
 pub use guards::ignored_guards;
+pub(crate) use lists::of_location;
+
+/// The searches that need only a checkout, in the order of their findings.
+const SEARCHES: [fn(&Checkout) -> Vec<Finding>; 6] = [
+    configs::search,
+    secret_files::search,
+    private_keys::search,
+    files::search,
+    exposure::search,
+    guards::search,
+];
+
+/// How many files a note names.
+const MAXIMUM_NAMES: usize = 8;
+
+/// Everything that a checkout shows to be wrong. The only program that this runs is Git.
+/// `inventory` evaluates the modules' backends.
+pub fn search(checkout: &Checkout, inventory: &mut Inventory<'_>) -> Vec<Finding> {
+    let (found, unlisted) = side_by_side(
+        || map_on_cores(&SEARCHES, |search| search(checkout)),
+        || lists::search(checkout, inventory),
+    );
+
+    // Several configurations may share a file.
+    let mut findings = Vec::new();
+    for finding in found.into_iter().flatten().chain(unlisted) {
+        if !findings.contains(&finding) {
+            findings.push(finding);
+        }
+    }
+    findings
+}
+
+/// Names the changes that a checkout of Git's index lacks. The user may have followed a finding's
+/// advice already, and not staged the result.
+pub fn unstaged_changes(checkout: &Checkout) -> Option<Finding> {
+    let paths = checkout.repository.unstaged();
+    let mut names = Vec::from_iter(paths.iter().take(MAXIMUM_NAMES).map(|path| shown(path)));
+    if paths.len() > MAXIMUM_NAMES {
+        names.push(format!("and {} more", paths.len() - MAXIMUM_NAMES));
+    }
+
+    let message = message!(
+        "this check reads the staged files, and so lacks your changes to {}",
+        names.join(", "),
+        help = "stage those that belong to this commit with `git add`"
+    );
+    (!names.is_empty()).then(|| Finding::note("git", message))
+}
 
 /// Something that is wrong, or that could not be examined.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,6 +107,8 @@ pub enum Detail {
     Message(Message),
     /// A problem with a module's file, and any advice to add to its own.
     File(diagnosis::Finding, Option<Advice>),
+    /// The Terragrunt unit in this absolute directory has no line in a list of states.
+    UnlistedUnit(PathBuf, Message),
     /// One `keyhost init` may be the remedy for several of these.
     Unguarded(Unguarded),
 }
@@ -72,9 +134,9 @@ pub enum Kind {
     Exposure,
     /// A key file accepts a generation that a removed member knows.
     UnretiredRemoval,
-    /// A passphrase or a private key is in Git, or Git cannot say.
+    /// Git tracks a passphrase, a private key or an unencrypted state or plan, or Git cannot say.
     SecretInGit,
-    /// A file beside the states is an unencrypted state or plan, or cannot be examined.
+    /// A file on disk is an unencrypted state or plan, or cannot be examined.
     File,
     /// `tofu` could write a module's state unencrypted without keyhost.
     Guard,
@@ -85,9 +147,10 @@ pub enum Kind {
 }
 
 /// The commands that act on findings.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum CheckingCommand {
     /// A plain `status`, which checks nothing.
+    #[default]
     Show,
     /// `status --check`.
     Status,
@@ -95,6 +158,8 @@ pub enum CheckingCommand {
     Without,
     /// `doctor`.
     Doctor,
+    /// `doctor --offline` in a repository, which judges the next commit.
+    Hook,
     /// `rekey`.
     Rekey,
     /// `team retire`.
@@ -102,34 +167,34 @@ pub enum CheckingCommand {
 }
 
 impl Kind {
-    /// Whether a finding of this kind fails a command.
+    /// Whether a finding of this kind fails a command. `docs/reference/rules.md` has the same table.
     ///
     /// `rekey` and `team retire` are the way out of most findings, and a former member keeps some
     /// access until both have run. So they fail only for the states that they rewrite or retire.
+    /// The hook fails only for what a commit would have.
     pub fn fails(self, check: CheckingCommand) -> bool {
-        let is_check = matches!(
-            check,
-            CheckingCommand::Status | CheckingCommand::Without | CheckingCommand::Doctor
-        );
-        match self {
-            Self::Configuration | Self::UnexaminedState | Self::OutdatedBackup => {
-                check != CheckingCommand::Show
+        use CheckingCommand::{Doctor, Hook, Rekey, Retire, Status, Without};
+
+        let failing: &[CheckingCommand] = match self {
+            Self::Configuration => &[Status, Without, Doctor, Hook, Rekey, Retire],
+            Self::UnexaminedState | Self::OutdatedBackup => {
+                &[Status, Without, Doctor, Rekey, Retire]
             }
-            Self::OutdatedState | Self::List => is_check || check == CheckingCommand::Retire,
+            Self::OutdatedState => &[Status, Without, Doctor, Retire],
             // Every change of keys has a fallback until its last step, and `doctor` is how a user
             // checks the steps before that.
-            Self::Forgeable => matches!(
-                check,
-                CheckingCommand::Status | CheckingCommand::Without | CheckingCommand::Retire
-            ),
-            Self::MemberVersion | Self::Exposure | Self::File | Self::Guard => is_check,
+            Self::Forgeable => &[Status, Without, Retire],
+            Self::List => &[Status, Without, Doctor, Hook, Retire],
+            Self::MemberVersion | Self::File => &[Status, Without, Doctor],
+            Self::Exposure | Self::SecretInGit | Self::Guard => &[Status, Without, Doctor, Hook],
             // The removal has to be committed before the retirement. A proof about one person has
             // its own test of the generations that they know.
-            Self::UnretiredRemoval => check == CheckingCommand::Status,
-            // These concern one user's setup, and not the states.
-            Self::SecretInGit | Self::Trial => check == CheckingCommand::Doctor,
-            Self::Note => false,
-        }
+            Self::UnretiredRemoval => &[Status],
+            // This concerns one user's setup, and not the states.
+            Self::Trial => &[Doctor],
+            Self::Note => &[],
+        };
+        failing.contains(&check)
     }
 }
 

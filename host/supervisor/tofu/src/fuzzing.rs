@@ -2,7 +2,7 @@
 
 use keyhost_keys::state::fields::Fields;
 
-use super::findings::plaintext;
+use super::checkout::content::Content;
 use super::runner::messages::find_state;
 use super::state_resolution::command_line::CommandLine;
 use super::state_resolution::state_list::{Conflicts, StateList};
@@ -19,7 +19,7 @@ pub fn loses_own_fields(output: &[u8]) -> bool {
 
 /// Whether the checks take a file for an unencrypted state or plan.
 pub fn is_plaintext(bytes: &[u8]) -> bool {
-    plaintext::of_bytes(bytes).is_some()
+    Content::read(bytes).is_ok_and(|content| content.is_some_and(|it| it.data().is_some()))
 }
 
 /// Whether a module file has a `terraform_remote_state` that `label` names.

@@ -60,7 +60,8 @@ use users::{FileValues, KeyFileUse, SelectedFile};
 
 pub use super::state_resolution::gap::Gap;
 pub use discovery::Skipped;
-pub use listing::{KnownStates, list_known_states, list_together, unlisted_locations};
+pub(crate) use listing::known_locations;
+pub use listing::{KnownStates, list_known_states, list_together};
 pub use visit::{Schedule, Visited, visit_states};
 
 /// Finds the states below some directories, and gives access to them.

@@ -4,6 +4,7 @@
 //! **This crate is internal to keyhost.** Use `keyhost` to embed the host, `keyhost-compliance` to
 //! test a component, and `keyhost-guest` to write one. Its API changes freely.
 
+pub mod checkout;
 pub mod defaults;
 pub mod doctor;
 pub mod findings;

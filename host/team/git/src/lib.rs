@@ -5,8 +5,8 @@
 //! module. keyhost also works without Git, so any query can fail. A query whose caller must tell
 //! "no" from "unknown" says how it reports a failure. For the others, it counts as "nothing found".
 //!
-//! The queries here see files as Git stores them. Only [`key_file`] and [`branches`] run filters,
-//! and only `remote` contacts a server.
+//! The queries here see files as Git stores them. Only [`key_file`], [`branches`] and
+//! [`index::modified`] run filters, and only `remote` contacts a server.
 //!
 //! **This crate is internal to keyhost.** Use `keyhost` to embed the host. Its API changes freely.
 
@@ -109,18 +109,6 @@ pub fn is_ignored(path: &Path) -> bool {
     try_output(path.parent().unwrap_or(path), &arguments).is_some()
 }
 
-/// The tracked files of the worktree `top` that are text, and have one of these strings. Empty if
-/// Git fails.
-pub fn tracked_files_with_any(top: &Path, strings: &[&str]) -> Vec<PathBuf> {
-    let search = ["grep", "-lzFI", "--no-color", "-f", "-"];
-    output_with_input(top, &search, strings.join("\n").as_bytes())
-        .unwrap_or_default()
-        .split(|byte| *byte == 0)
-        .filter(|path| !path.is_empty())
-        .map(|path| top.join(OsStr::from_bytes(path)))
-        .collect()
-}
-
 /// A tracked file of the worktree `top` that contains `secret`, which must be a single line.
 pub fn tracked_file_with(top: &Path, secret: &str) -> Option<PathBuf> {
     if secret.is_empty() || secret.contains('\n') {
@@ -155,7 +143,7 @@ pub fn ignored_paths(top: &Path) -> HashSet<PathBuf> {
 /// The absolute paths that `git ls-files --others --ignored` lists with further `options`. The
 /// absolute files in `paths` narrow the list, unless there are none.
 pub fn ignored(top: &Path, options: &[&str], paths: &[PathBuf]) -> Vec<PathBuf> {
-    if !paths.is_empty() && !may_match_ignore_rule(top, paths) {
+    if is_archive(top) || !paths.is_empty() && !may_match_ignore_rule(top, paths) {
         return Vec::new();
     }
 

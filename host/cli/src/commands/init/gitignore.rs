@@ -11,7 +11,7 @@ use crate::error::{Context, Result, ensure};
 use crate::files::{self, Access};
 
 /// Keeps the generated passphrase out of Git.
-pub(super) const PASSPHRASE: &str = "keyhost.passphrase";
+pub(super) const PASSPHRASE: &str = keyhost_tofu::defaults::PASSPHRASE_FILE;
 
 /// The usual `.gitignore` for OpenTofu excludes override files, such as the guard.
 pub(super) const GUARD: &str = "!keyhost_override.tf";

@@ -6,8 +6,7 @@ use std::path::{Path, PathBuf};
 use keyhost_config::lookup::relative;
 use keyhost_keys::migration::Migration;
 use keyhost_secrets::message::Advice;
-use keyhost_tofu::findings::{Finding, Kind};
-use keyhost_tofu::inventory::{Inventory, list_known_states, unlisted_locations, with_jobs};
+use keyhost_tofu::inventory::{Inventory, list_known_states, with_jobs};
 
 use super::gitignore::report_ignored;
 use crate::cli::Global;
@@ -50,14 +49,8 @@ pub(crate) fn update(global: &Global, directory: &Path, report: &mut Advice) -> 
     Ok(())
 }
 
-/// The locations in and below `directory` that lack their lines.
-pub(crate) fn unlisted(global: &Global, directory: &Path) -> Result<Vec<Finding>> {
-    let unlisted = unlisted_locations(&mut inventory(global)?, directory);
-    let finding = |problem| Finding::new(Kind::List, "list", problem);
-    Ok(unlisted.into_iter().map(finding).collect())
-}
-
-fn inventory(global: &Global) -> Result<Inventory<'_>> {
+/// An inventory for evaluating the modules' backends.
+pub(crate) fn inventory(global: &Global) -> Result<Inventory<'_>> {
     let inventory = modules::inventory(global, global.tofu_encryption()?, Migration::None)?;
     Ok(with_jobs(inventory, JOBS))
 }

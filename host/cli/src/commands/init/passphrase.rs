@@ -21,7 +21,7 @@ use crate::error::{Context, Error, Result, ensure};
 use crate::files;
 
 /// The name of the passphrase file.
-pub(in crate::commands) const FILE: &str = gitignore::PASSPHRASE;
+pub(super) const FILE: &str = gitignore::PASSPHRASE;
 
 /// Where the copies of generated passphrases are, below the user's data directory.
 const COPIES: &str = "keyhost/passphrases";

@@ -8,12 +8,14 @@
 //! Removing a member starts a new one. Former members know the earlier ones, which are accepted
 //! until `keyhost team retire` makes them *retired*.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use keyhost_config::paths::canonical;
 use keyhost_secrets::message::{Advice, Message, Rule, advice, command, message};
 use keyhost_tofu as tofu;
 use keyhost_tofu::findings::{CheckingCommand, Detail, Finding, Kind, ignored_guards};
+use keyhost_tofu::guard::Unguarded;
 use keyhost_tofu::team_commands::{Exposures, recovery_advice};
 use keyhost_tofu::{is_only_undecryptable, is_retired, needs_rekey};
 
@@ -48,8 +50,12 @@ pub(super) struct Summary {
 
     /// The directories of the states.
     modules: Vec<PathBuf>,
+    /// The absolute paths of those in which a state exists.
+    with_state: BTreeSet<PathBuf>,
     /// The findings that no state's own rows show, such as those about guards and lists.
     others: Vec<Finding>,
+    /// Whether `others` includes the findings of a checkout.
+    has_checkout: bool,
     pub(super) has_state: bool,
     /// The number of states that pass a recovery drill, but lack the current generation. They do
     /// not count as `outdated`.
@@ -67,6 +73,9 @@ impl Summary {
     ) {
         self.modules.push(place.directory.to_owned());
         self.has_state |= status.exists;
+        if status.exists {
+            self.with_state.insert(canonical(place.directory));
+        }
         let findings = status.findings().into_iter();
         self.extend(findings.map(|finding| aimed(finding, advice)).collect());
         if let Some(team) = &status.team {
@@ -102,6 +111,22 @@ impl Summary {
                 self.others.push(finding);
             }
         }
+    }
+
+    /// Adds the findings of a checkout, after those of its states. Reading a Terragrunt unit's state
+    /// has shown its location, and whether a guard reaches it, which its own files cannot.
+    pub(super) fn add_checkout(&mut self, mut findings: Vec<Finding>) {
+        let examined = BTreeSet::from_iter(self.modules.iter().map(|module| canonical(module)));
+        findings.retain(|finding| match &finding.detail {
+            Detail::Unguarded(Unguarded::Module(module) | Unguarded::Stack(module)) => {
+                !examined.contains(module)
+            }
+            Detail::UnlistedUnit(unit, _) => !self.with_state.contains(unit),
+            _ => true,
+        });
+
+        self.has_checkout = true;
+        self.extend(findings);
     }
 
     pub(super) fn add_exposure(
@@ -167,7 +192,9 @@ impl Summary {
             stderr::help(advice);
         }
 
-        let ignored = ignored_guards(&self.modules);
+        let ignored = (!self.has_checkout)
+            .then(|| ignored_guards(&self.modules))
+            .flatten();
         let ignored = ignored.map(|message| Finding::new(Kind::Guard, "guard", message));
         let (guards, rest): (Vec<_>, Vec<_>) = self
             .others

@@ -20,6 +20,7 @@ use keyhost_states::envelope::{self, Contents};
 use keyhost_team::readers::Readers;
 
 use super::{Doctor, Report};
+use crate::checkout::Checkout;
 use crate::findings::{Finding, Kind};
 use crate::team_commands::TeamKey;
 
@@ -39,7 +40,12 @@ enum Outcome {
 type Outcomes = BTreeMap<Address, Outcome>;
 
 impl Doctor<'_> {
-    pub(super) fn try_keys(&self, providers: &KeyProviders<'_>, report: &mut Report) {
+    pub(super) fn try_keys(
+        &self,
+        providers: &KeyProviders<'_>,
+        checkout: &Checkout,
+        report: &mut Report,
+    ) {
         let mut outcomes = self.validate(providers);
         // Each secret that is used for encryption must match its variable's `command` or `file`.
         let confirmed = self.providers().confirm();
@@ -49,7 +55,7 @@ impl Doctor<'_> {
         if let Err(error) = &confirmed {
             later.fail(Kind::Trial, "variables", error);
         }
-        self.check_secret_files(&mut later);
+        self.check_secret_files(checkout, &mut later);
         let is_valid = !outcomes
             .values()
             .any(|outcome| matches!(outcome, Outcome::Invalid(_)));
@@ -58,7 +64,7 @@ impl Doctor<'_> {
             && !later.has_problem()
             && let Some(problem) = providers.tracked_passphrase()
         {
-            later.add(Finding::new(Kind::SecretInGit, "git", problem));
+            later.add(Finding::new(Kind::Trial, "git", problem));
         }
 
         self.try_methods(confirmed.is_ok(), &mut outcomes, &mut later);

@@ -1,41 +1,35 @@
 //! Checks that the files from which variables get their secrets stay out of Git.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
-use keyhost_config::paths::{argument, shown};
+use keyhost_config::paths::shown;
 use keyhost_git::{is_git_unavailable, is_listed_by_git};
 use keyhost_secrets::message::{Message, message};
 
 use super::{Doctor, Report};
-use crate::findings::{Finding, Kind};
+use crate::checkout::Checkout;
+use crate::findings::{Finding, Kind, secret_files};
 
 impl Doctor<'_> {
-    pub(super) fn check_secret_files(&self, report: &mut Report) {
-        // The generated passphrase counts even if the configuration does not name it. The user may
-        // have changed to another secret, and left that file behind.
-        let files = self.config.secret_files();
-        let files: BTreeSet<_> = files.chain([self.generated_passphrase]).collect();
-        for problem in files.into_iter().filter_map(problem) {
-            report.add(Finding::new(Kind::SecretInGit, "git", problem));
+    pub(super) fn check_secret_files(&self, checkout: &Checkout, report: &mut Report) {
+        for finding in secret_files::of_config(checkout, self.config) {
+            report.add(finding);
+        }
+        for path in secret_files::paths_of(self.config) {
+            if let Some(problem) = problem(&path) {
+                report.add(Finding::new(Kind::Trial, "git", problem));
+            }
         }
     }
 }
 
-/// Says so if Git tracks the file, or would add it because it is not ignored.
+/// Says so if Git would add the file, because it is not ignored.
 fn problem(file: &Path) -> Option<Message> {
     let name = shown(file);
     if file.exists() && is_git_unavailable(file) {
         return Some(message!(
             "cannot check whether {name} stays out of the repository",
             cause = "Git is not installed, or refuses the repository"
-        ));
-    }
-    if is_listed_by_git(file, &["--cached"]) {
-        return Some(message!(
-            "{name} is tracked by git",
-            help = "run `git rm --cached {}`; if it was pushed, rotate the passphrase",
-            argument(file)
         ));
     }
     if !is_listed_by_git(file, &["--others", "--exclude-standard"]) {

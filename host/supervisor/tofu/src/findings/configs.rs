@@ -1,44 +1,58 @@
 //! Checks configurations without using their keys: that they load, that each component has the
 //! pinned bytes, and that the team's key file and its list of states can be parsed.
 
-use std::cell::LazyCell;
 use std::path::Path;
 
+use keyhost_config::Config;
 use keyhost_config::components::{ComponentConfig, require_approval};
-use keyhost_config::inputs::Inputs;
-use keyhost_config::{Config, workspace};
+use keyhost_config::paths::{argument, identity, shown};
+use keyhost_git as git;
 use keyhost_keys::error::{Blame, Error, Result};
 use keyhost_keys::key_provider::for_reading_blocks;
 use keyhost_providers::loaded::request;
 use keyhost_sandbox::component::{Refused, kind_of};
-use keyhost_secrets::message::Explain;
+use keyhost_secrets::message::{Explain, message};
 use keyhost_team::file::KeyFile;
 
-use super::{Checkout, Finding, Kind, private_keys};
-use crate::state_resolution::standalone::load::load_nested_config;
-use crate::state_resolution::state_list::{Destination, StateList};
+use super::{Finding, Kind};
+use crate::checkout::Checkout;
+use crate::state_resolution::state_list::StateList;
 
-pub(super) fn of_all(checkout: &Checkout, inputs: &Inputs) -> Vec<Finding> {
-    let may_have_keys = LazyCell::new(|| private_keys::candidates(&checkout.top));
+pub(super) fn search(checkout: &Checkout) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for path in checkout.configs() {
-        let found = match load_nested_config(&path, inputs, workspace::DEFAULT) {
-            Ok(config) => [
-                of_config(&config),
-                private_keys::of_config(&config, &may_have_keys),
-            ]
-            .concat(),
-            Err(error) => vec![invalid("configuration", &error)],
-        };
-
-        // Several configurations may share a key file.
-        for finding in found {
-            if !findings.contains(&finding) {
-                findings.push(finding);
+    for (_, loaded) in checkout.configs() {
+        match loaded {
+            Ok(config) => {
+                findings.extend(of_config(config));
+                findings.extend(of_unstaged_key_file(checkout, config));
             }
+            Err(error) => findings.push(invalid("configuration", error)),
         }
     }
     findings
+}
+
+/// A commit that has a configuration must have its key file, or no other clone can read the states.
+fn of_unstaged_key_file(checkout: &Checkout, config: &Config) -> Option<Finding> {
+    let repository = &checkout.repository;
+    if repository.unstaged().is_empty() {
+        return None;
+    }
+
+    let path = identity(&for_reading_blocks(config).teams().key_file_of_states()?);
+    let is_left_out = !path.exists()
+        && repository.unstaged().contains(&path)
+        && !git::is_ignored(&repository.path_on_disk(&path));
+    is_left_out.then(|| {
+        let message = message!(
+            "Git does not track {}, so other clones cannot read the states",
+            shown(&path),
+            help = "run `git add {} {}`",
+            argument(&path),
+            argument(&StateList::path_of(&path))
+        );
+        Finding::new(Kind::Configuration, "team", message)
+    })
 }
 
 pub(crate) fn of_config(config: &Config) -> Vec<Finding> {
@@ -68,12 +82,6 @@ pub(crate) fn of_config(config: &Config) -> Vec<Finding> {
 pub(crate) fn of_key_file(key_file: &Path, read: Result<()>) -> Option<Finding> {
     let error = read.err().filter(|_| key_file.exists())?;
     Some(Finding::new(Kind::List, "list", error.explain()))
-}
-
-/// The finding for a location that may have a state, if it lacks its line.
-pub(crate) fn of_location(list: &StateList, location: &Destination) -> Option<Finding> {
-    list.lacks(location)
-        .then(|| Finding::new(Kind::List, "list", list.describe_unlisted(location)))
 }
 
 /// Reads the component's file, but does not compile it.

@@ -6,8 +6,7 @@
 //! | File | Is a finding if |
 //! |---|---|
 //! | One of a module that is named like a state or a backup | It is unencrypted, damaged or unreadable |
-//! | Any other in a module's directory | Its [content](plaintext) is a state or a plan |
-//! | A tracked one whose path has one of the [`WORDS`] | The same, or it is unreadable |
+//! | Any other in a module's directory, and any that Git tracks | Its [`Content`] is a state or a plan |
 //!
 //! A file does not count if a `states` block excludes it, or if its configuration does not encrypt
 //! that kind of data. Most files are no finding, so that is decided last.
@@ -15,25 +14,26 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use keyhost_config::Config;
 use keyhost_config::backend::BackendBlock;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::lookup::relative;
 use keyhost_config::module::is_module_file;
-use keyhost_config::paths::{argument, canonical, module_name, repository, shown};
+use keyhost_config::paths::{argument, canonical, identity, module_name, shown};
 use keyhost_config::target::TargetName;
 use keyhost_config::workspace;
-use keyhost_git::index::{self, Tracked};
 use keyhost_keys::error::Result;
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_states::envelope::Kind as Data;
 
-use super::{Checkout, Content, Detail, Finding, Kind, plaintext};
+use super::{Detail, Finding, Kind};
+use crate::checkout::content::Content;
+use crate::checkout::{Checkout, Notable};
 use crate::encryption::is_unencrypted;
 use crate::runner::damage;
 use crate::safeguards::diagnosis::{self, ERRORED_STATE, ERRORED_TEST_STATE, backend_to_examine};
 use crate::state_resolution::backend::{
-    Backend, MAXIMUM_STATE_SIZE, STATE_FILE, describe_damaged, describe_truncated, has_state_name,
-    is_file_encrypted,
+    Backend, STATE_FILE, describe_damaged, describe_truncated, has_state_name, is_file_encrypted,
 };
 use crate::state_resolution::caller::Caller;
 use crate::state_resolution::lookup::Lookup;
@@ -44,7 +44,7 @@ use crate::state_resolution::states_advice::StatesAdvice;
 use crate::state_resolution::tree::Listing;
 use crate::state_resolution::unreadable::Unreadable;
 
-/// A tracked file is examined if its path has one of these, in any case.
+/// A file that cannot be read is a finding if its name has one of these, in any case.
 const WORDS: [&str; 3] = ["state", "plan", "backup"];
 
 /// What a file turned out to be.
@@ -57,7 +57,9 @@ enum Suspect {
     Backup,
     /// An unencrypted state or plan with any other name, which may be a test's fixture.
     Copy(Data),
-    /// Like `Copy`, but only in Git's index.
+    /// The output of `tofu show -json`, which keyhost cannot encrypt.
+    Shown(Data),
+    /// A `Copy` or `Shown` that is only in Git's index.
     Staged(Data),
     /// The state of a failed `tofu test`.
     TestState,
@@ -67,49 +69,76 @@ enum Suspect {
     Unreadable(Unreadable),
 }
 
-/// The suspects by their absolute paths, each with the directory whose configuration applies.
-type Suspects = BTreeMap<PathBuf, (PathBuf, Suspect)>;
+/// A suspect, and what decides whether it counts.
+struct Case {
+    suspect: Suspect,
+    /// The module that the file is in or below.
+    module: Option<PathBuf>,
+    /// Whether Git stores the plaintext, or will with the next `git commit --all`.
+    is_in_git: bool,
+}
 
-pub(super) fn search(checkout: &Checkout, content: Content) -> Vec<Finding> {
+pub(super) fn search(checkout: &Checkout) -> Vec<Finding> {
     let lookup = &checkout.lookup;
-    let mut suspects = Suspects::new();
-    let mut modules = BTreeSet::new();
-    for listing in checkout.modules() {
-        modules.insert(&*listing.path);
-        for (path, suspect) in of_module(lookup, listing) {
-            suspects.insert(path, (listing.path.clone(), suspect));
-        }
-    }
-
+    let mut cases = in_modules(checkout);
     let mut findings = Vec::new();
-    if let Err(cause) = add_tracked(checkout, &modules, content, &mut suspects) {
-        let message = message!(
-            "cannot check the tracked files for unencrypted states",
-            cause = cause,
-            help = "check that `git ls-files` works here"
-        );
-        findings.push(Finding::new(Kind::File, "search", message));
+    match checkout.repository.notable_files() {
+        Ok(files) => add_tracked(checkout, files, &mut cases),
+        Err(cause) => {
+            let message = message!(
+                "cannot check the tracked files for unencrypted states",
+                cause = cause.clone(),
+                help = "check that `git ls-files` works here"
+            );
+            findings.push(Finding::new(Kind::SecretInGit, "search", message));
+        }
     }
 
     let mut configs = Configs {
-        lookup,
+        checkout,
         encrypted: BTreeMap::new(),
     };
-    for (path, (module, suspect)) in suspects {
-        if lookup.excludes(&path) || lookup.excludes(&module) {
+    for (path, case) in cases {
+        if lookup.excludes(&path) {
             continue;
         }
 
-        let finding = match configs.encrypts(&module, suspect.data()) {
-            Ok(true) => suspect.into_finding(lookup, &module, &path),
+        let directory = case.module.as_deref().unwrap_or(directory_around(&path));
+        let mut finding = match configs.encrypts(directory, &case) {
+            Ok(true) => case.suspect.into_finding(lookup, directory, &path),
             Ok(false) => continue,
-            Err(error) => unchecked(&module, error.explain()),
+            Err(error) => unchecked(directory, error.explain()),
         };
-        if !findings.contains(&finding) {
-            findings.push(finding);
+        if case.is_in_git {
+            finding.kind = Kind::SecretInGit;
+        }
+        findings.push(finding);
+    }
+
+    let omissions = checkout.omissions();
+    findings.extend(omissions.map(|omission| Finding::new(Kind::File, "search", omission)));
+    findings
+}
+
+/// The cases on disk, by their absolute paths.
+fn in_modules(checkout: &Checkout) -> BTreeMap<PathBuf, Case> {
+    let mut cases = BTreeMap::new();
+    for listing in checkout.modules() {
+        let found = of_module(&checkout.lookup, listing);
+        if found.is_empty() || checkout.lookup.excludes(&listing.path) {
+            continue;
+        }
+
+        for (path, suspect) in found {
+            let case = Case {
+                suspect,
+                module: Some(listing.path.clone()),
+                is_in_git: false,
+            };
+            cases.insert(checkout.repository.own_path(&path), case);
         }
     }
-    findings
+    cases
 }
 
 fn of_module(lookup: &Lookup, listing: &Listing) -> Vec<(PathBuf, Suspect)> {
@@ -147,7 +176,7 @@ fn of_module(lookup: &Lookup, listing: &Listing) -> Vec<(PathBuf, Suspect)> {
     let named: BTreeSet<_> = named
         .into_iter()
         .map(|name| module.join(name))
-        .chain(backups.iter().map(|path| canonical(path)))
+        .chain(backups.iter().map(|path| identity(path)))
         .filter(|path| !own.contains(path))
         .collect();
     for path in &named {
@@ -156,7 +185,7 @@ fn of_module(lookup: &Lookup, listing: &Listing) -> Vec<(PathBuf, Suspect)> {
 
     for path in others.into_iter().map(|name| module.join(name)) {
         if !own.contains(&path) && !named.contains(&path) {
-            found.extend(by_content(module, &path).map(|suspect| (path, suspect)));
+            found.extend(by_content(&path).map(|suspect| (path, suspect)));
         }
     }
     found
@@ -212,86 +241,65 @@ fn by_name(path: &Path) -> Option<Suspect> {
     }
 }
 
-/// Examines a file in or below `directory`. One that cannot be read counts only if its path suggests
-/// a state, because a module may have another user's private key, or a very large data file.
-fn by_content(directory: &Path, path: &Path) -> Option<Suspect> {
-    // Opening a pipe would block.
-    if !path.is_file() {
-        return None;
-    }
-
-    match plaintext::of_file(path) {
-        Ok(data) => data.map(Suspect::Copy),
-        Err(_) if !has_word(path.trim_prefix(directory)) => None,
-        Err(error) => Unreadable::new(path, &error).map(Suspect::Unreadable),
+/// Examines any other file. One that cannot be read counts only if its name suggests a state, because
+/// a module may have another user's private key.
+fn by_content(path: &Path) -> Option<Suspect> {
+    match Content::of_file(path) {
+        Ok(content) => Suspect::of_content(&content?),
+        Err(error) => {
+            let name = path.file_name()?.to_string_lossy().to_lowercase();
+            let is_suggestive = path.is_file() && WORDS.iter().any(|word| name.contains(word));
+            let file = Unreadable::new(path, &error).filter(|_| is_suggestive);
+            file.map(Suspect::Unreadable)
+        }
     }
 }
 
-fn has_word(path: &Path) -> bool {
-    let path = path.to_string_lossy().to_lowercase();
-    WORDS.iter().any(|word| path.contains(word))
-}
+/// Adds the states and plans among the tracked `files` of the repository.
+fn add_tracked(checkout: &Checkout, files: &[Notable], cases: &mut BTreeMap<PathBuf, Case>) {
+    let modules = BTreeSet::from_iter(checkout.modules().map(|listing| &*listing.path));
 
-/// Adds the tracked files that are no suspects yet. Fails if Git refuses the repository.
-fn add_tracked(
-    checkout: &Checkout,
-    modules: &BTreeSet<&Path>,
-    content: Content,
-    suspects: &mut Suspects,
-) -> std::result::Result<(), Message> {
-    let Some(root) = repository(&checkout.top) else {
-        return Ok(());
-    };
-    let module_of = |path: &Path| {
-        let mut parents = path.ancestors().skip(1);
-        let existing = parents.clone().find(|parent| parent.is_dir());
-        // Excluding `"."` does not exclude the directories below that module, such as `backups`.
-        let module = parents
-            .find(|parent| modules.contains(parent))
-            .filter(|module| path.parent() == Some(module) || !checkout.lookup.excludes(module));
-        module.or(existing).unwrap_or(root).to_owned()
-    };
-
-    let mut tracked = index::files(&checkout.top)?;
-    tracked.retain(|Tracked { path, .. }| {
-        let is_in_module = path.parent().is_some_and(|parent| modules.contains(parent));
-        let is_source = is_module_file(&path.file_name().unwrap_or_default().to_string_lossy());
-        !is_source && (is_in_module || has_word(path.trim_prefix(root)))
-    });
-
-    for Tracked { path, .. } in &tracked {
-        // `of_module` has examined the files in a module's own directory.
-        let module = module_of(path);
-        if path.parent() == Some(&module) && modules.contains(&*module) {
+    for Notable { path, content } in files {
+        let Some(data) = content.data().filter(|_| path.starts_with(&checkout.top)) else {
             continue;
-        }
-        if !suspects.contains_key(path)
-            && let Some(suspect) = by_content(root, path)
-        {
-            suspects.insert(path.clone(), (module, suspect));
-        }
-    }
+        };
 
-    if content == Content::FilesAndStaged {
-        tracked.retain(|file| !suspects.contains_key(&file.path));
-        index::read(
-            &checkout.top,
-            &tracked,
-            MAXIMUM_STATE_SIZE,
-            |path, bytes| {
-                if let Some(data) = plaintext::of_bytes(bytes) {
-                    suspects.insert(path.to_owned(), (module_of(path), Suspect::Staged(data)));
-                }
-            },
-        )?;
+        // Excluding `"."` does not exclude the directories below that module, such as `backups`.
+        let mut module = path.ancestors().find(|parent| modules.contains(parent));
+        if module.is_some_and(|module| checkout.lookup.excludes(module)) {
+            if module == path.parent() {
+                continue;
+            }
+            module = None;
+        }
+
+        // The advice for the file on disk comes first, since staging it again would change nothing.
+        let known = cases.remove(path);
+        let suspect = match by_content(path) {
+            Some(Suspect::Unreadable(_)) | None => Suspect::Staged(data),
+            Some(on_disk) => known.map_or(on_disk, |case| case.suspect),
+        };
+        let case = Case {
+            suspect,
+            module: module.map(Path::to_owned),
+            is_in_git: true,
+        };
+        cases.insert(path.clone(), case);
     }
-    Ok(())
 }
 
 impl Suspect {
+    fn of_content(content: &Content) -> Option<Self> {
+        match content {
+            Content::Plaintext(data) => Some(Self::Copy(*data)),
+            Content::Shown(data) => Some(Self::Shown(*data)),
+            Content::PrivateKey(_) | Content::KeyFile(_) => None,
+        }
+    }
+
     fn data(&self) -> Data {
         match self {
-            Self::Copy(data) | Self::Staged(data) => *data,
+            Self::Copy(data) | Self::Shown(data) | Self::Staged(data) => *data,
             _ => Data::State,
         }
     }
@@ -299,14 +307,10 @@ impl Suspect {
     fn into_finding(self, lookup: &Lookup, module: &Path, path: &Path) -> Finding {
         let file = relative(path);
         let of_file = |finding| Finding::of_file(Kind::File, finding);
-        let exclusion = || {
-            let declared = lookup.declared(module).unwrap_or_default();
-            StatesAdvice::new(&declared, module).exclude_file(path)
-        };
         let fixture = || {
             format!(
                 "if it is a test fixture without real secrets, {}",
-                exclusion()
+                exclusion(lookup, path)
             )
         };
 
@@ -327,6 +331,14 @@ impl Suspect {
                 let detail = Detail::File(finding, Some(fixture().into()));
                 Finding::with_detail(Kind::File, "state", detail)
             }
+            Self::Shown(data) => {
+                let message = message!(
+                    "{} is a {data} in the JSON of `tofu show`, with its secrets",
+                    shown(path),
+                    help = "delete it, and keep such output outside the repository"
+                );
+                Finding::new(Kind::File, "state", message.help(fixture()))
+            }
             Self::Staged(data) => {
                 let update = if path.exists() { "add" } else { "rm --cached" };
                 let message = message!(
@@ -341,12 +353,26 @@ impl Suspect {
             Self::Unreadable(file) => {
                 let help = format!(
                     "run the check as a user who can read it; if it is no state or plan, {}",
-                    exclusion()
+                    exclusion(lookup, path)
                 );
                 unchecked(module, Message::new(file).help(help))
             }
         }
     }
+}
+
+/// The advice to exclude the file at an absolute path from the checks.
+pub(super) fn exclusion(lookup: &Lookup, path: &Path) -> String {
+    let directory = directory_around(path);
+    let declared = lookup.declared(directory).unwrap_or_default();
+    StatesAdvice::new(&declared, directory).exclude_file(path)
+}
+
+/// The nearest directory above a file that the source has itself. A tracked file's may be deleted,
+/// or be only a link in the copy of Git's index.
+fn directory_around(path: &Path) -> &Path {
+    let is_own = |parent: &&Path| parent.is_dir() && canonical(parent) == *parent;
+    path.ancestors().skip(1).find(is_own).unwrap_or(path)
 }
 
 fn unchecked(module: &Path, cause: Message) -> Finding {
@@ -360,13 +386,21 @@ fn unchecked(module: &Path, cause: Message) -> Finding {
 
 /// Says which directories' data should be encrypted, and loads each configuration once for that.
 struct Configs<'a> {
-    lookup: &'a Lookup,
+    checkout: &'a Checkout,
     encrypted: BTreeMap<PathBuf, Vec<Data>>,
 }
 
 impl Configs<'_> {
-    fn encrypts(&mut self, directory: &Path, data: Data) -> Result<bool> {
-        let lookup = self.lookup;
+    fn encrypts(&mut self, directory: &Path, case: &Case) -> Result<bool> {
+        let lookup = &self.checkout.lookup;
+        let data = case.suspect.data();
+
+        // A state that was pulled to the top of a repository may come from any configuration below.
+        if case.module.is_none() && lookup.candidates(directory).is_empty() {
+            let mut configs = self.checkout.valid_configs();
+            return Ok(configs.any(|config| encrypted_data(config).contains(&data)));
+        }
+
         let site = Site::of(lookup, &Caller::new(&lookup.environment, directory))?;
         if is_neighbouring_site(lookup, &site) {
             return Ok(false);
@@ -376,28 +410,27 @@ impl Configs<'_> {
         let Some(config) = nearest.or(lookup.start().map(Path::to_owned)) else {
             return Ok(false);
         };
-        let encrypted = self.encrypted.entry(config);
-        Ok(encrypted
-            .or_insert_with_key(|config| encrypted_data(config))
-            .contains(&data))
+        let encrypted = self.encrypted.entry(config).or_insert_with_key(|path| {
+            // A configuration that does not load is assumed to encrypt everything.
+            match load_nested_config(path, &Inputs::default(), workspace::DEFAULT) {
+                Ok(config) => encrypted_data(&config),
+                Err(_) => vec![Data::State, Data::Plan],
+            }
+        });
+        Ok(encrypted.contains(&data))
     }
 }
 
-/// A configuration that does not load is assumed to encrypt everything.
-fn encrypted_data(config: &Path) -> Vec<Data> {
-    let Ok(config) = load_nested_config(config, &Inputs::default(), workspace::DEFAULT) else {
-        return vec![Data::State, Data::Plan];
-    };
-
+fn encrypted_data(config: &Config) -> Vec<Data> {
     // Plans use the methods of `state`, unless they have their own block.
     let has_state = config.has_target(&TargetName::State);
     let has_plan = has_state || config.has_target(&TargetName::Plan);
 
     let mut encrypted = Vec::new();
-    if has_state && !is_unencrypted(&config, &TargetName::State) {
+    if has_state && !is_unencrypted(config, &TargetName::State) {
         encrypted.push(Data::State);
     }
-    if has_plan && !is_unencrypted(&config, &TargetName::Plan) {
+    if has_plan && !is_unencrypted(config, &TargetName::Plan) {
         encrypted.push(Data::Plan);
     }
     encrypted

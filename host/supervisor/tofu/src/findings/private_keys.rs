@@ -3,11 +3,10 @@
 //! Whoever can read the repository could then read those states. Other private keys, such as test
 //! fixtures, and keys that have a passphrase, are not reported.
 
-use std::path::{Path, PathBuf};
+use std::cell::LazyCell;
+use std::path::Path;
 
-use keyhost_config::Config;
-use keyhost_config::paths::{repository, shown};
-use keyhost_git as git;
+use keyhost_config::paths::{argument, shown};
 use keyhost_keys::key_provider::{KeyProviders, for_reading_blocks};
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::{Message, advice, command, message};
@@ -17,29 +16,37 @@ use keyhost_team::file::{KeyFile, MAXIMUM_SIZE};
 use keyhost_team::keys::Key;
 use serde_json::Value;
 
+use super::files::exclusion;
 use super::{Finding, Kind};
+use crate::checkout::Checkout;
+use crate::checkout::content::Content;
 
-/// Every private key contains one of these.
-const MARKERS: [&str; 2] = ["AGE-SECRET-KEY-", "PRIVATE KEY-----"];
+/// A finding for each tracked file in the repository that has the private key of a team member, of
+/// an `age` recipient or of a recovery key. This needs no key of the user's.
+pub(super) fn search(checkout: &Checkout) -> Vec<Finding> {
+    let readers = LazyCell::new(|| {
+        let providers = checkout.valid_configs().map(for_reading_blocks);
+        Vec::from_iter(providers.map(|providers| PublicKeys::of(&providers)))
+    });
 
-/// The tracked files that may have a private key, in the repository of an absolute directory.
-pub(super) fn candidates(directory: &Path) -> Vec<PathBuf> {
-    repository(directory).map_or_default(|top| git::tracked_files_with_any(top, &MARKERS))
-}
-
-/// A finding for each of the `candidates` that has the private key of a team member, of an `age`
-/// recipient or of a recovery key. This needs no key of the user's.
-pub(super) fn of_config(config: &Config, candidates: &[PathBuf]) -> Vec<Finding> {
-    if candidates.is_empty() {
-        return Vec::new();
+    let mut findings = Vec::new();
+    // The search for unencrypted files reports a failure of Git.
+    for file in checkout.repository.notable_files().unwrap_or_default() {
+        let Content::PrivateKey(bytes) = &file.content else {
+            continue;
+        };
+        let describe = |keys: &PublicKeys| keys.describe_private_key_in(&file.path, bytes);
+        if let Some(message) = readers.iter().find_map(describe)
+            && !checkout.lookup.excludes(&file.path)
+        {
+            let message = message.help(format!(
+                "if that key protects only test data, {}",
+                exclusion(&checkout.lookup, &file.path)
+            ));
+            findings.push(Finding::new(Kind::SecretInGit, "git", message));
+        }
     }
-
-    let readers = PublicKeys::of(&for_reading_blocks(config));
-    candidates
-        .iter()
-        .filter_map(|path| readers.describe_private_key_in(path))
-        .map(|message| Finding::new(Kind::SecretInGit, "git", message))
-        .collect()
+    findings
 }
 
 /// The public keys that a configuration encrypts to. Other checks report a file that is invalid.
@@ -101,30 +108,32 @@ impl PublicKeys {
         }
     }
 
-    fn describe_private_key_in(&self, path: &Path) -> Option<Message> {
-        let bytes = file::read(path, MAXIMUM_SIZE).ok()?;
+    fn describe_private_key_in(&self, path: &Path, bytes: &[u8]) -> Option<Message> {
         let summary = |key: &Key| {
             let public = key.description();
             message!(
                 "Git tracks {}, which has the private key of {}",
                 shown(path),
                 sanitize(public.comment.as_deref().unwrap_or(&public.key)),
-                cause = "anyone who can read the repository can decrypt the states"
+                cause = "anyone who can read the repository can decrypt the states",
+                help =
+                    "take it out of the file and stage that, or run `git rm --cached --force {}`",
+                argument(path)
             )
         };
 
-        if let Some(key) = Key::with_private_key_in(&self.of_team, &bytes) {
+        if let Some(key) = Key::with_private_key_in(&self.of_team, bytes) {
             let id = key.description().fingerprint.as_deref().unwrap_or_default();
             return Some(summary(key).help(advice!(
-                "Git's history keeps that key, so add a new one with `{}`, and then run `{}`",
+                "if it was committed, Git's history keeps that key, so add a new one with `{}`, and then run `{}`",
                 command!("team add FILE"),
                 command!("team remove {id}")
             )));
         }
 
-        let key = Key::with_private_key_in(&self.listed, &bytes)?;
+        let key = Key::with_private_key_in(&self.listed, bytes)?;
         Some(summary(key).help(advice!(
-            "Git's history keeps that key, so replace its public key with a new one, and run `{}`",
+            "if it was committed, Git's history keeps that key, so replace its public key with a new one, and run `{}`",
             command!("rekey")
         )))
     }

@@ -1,5 +1,5 @@
 //! Creates and completes the [lists of states](StateList), for `keyhost init`, and says what they
-//! lack, for `keyhost doctor`.
+//! should have, for the checks.
 //!
 //! This contacts no backend, so it needs no key or credentials. It knows the locations that a
 //! module's files declare, and the one for which the module, or Terragrunt's copy of it, is
@@ -76,21 +76,6 @@ impl Inventory<'_> {
 
         files.retain(|file| file.is_file());
         files
-    }
-
-    /// Adds the locations that the checkout shows for the modules in and below `top`. Returns the
-    /// modules for which it shows none.
-    fn add_modules(&mut self, lookup: &Lookup, top: &Path, found: &mut ByKeyFile) -> Vec<PathBuf> {
-        let mut modules = modules_with_states(lookup, top);
-        modules.retain(self.team_filter(lookup));
-
-        let mut unlocated = Vec::new();
-        for module in modules {
-            if self.add_module(lookup, &module, found).is_err() {
-                unlocated.push(module.listing.path);
-            }
-        }
-        unlocated
     }
 
     /// Returns the test of whether a module's configuration has a team key.
@@ -232,27 +217,21 @@ fn is_complete(location: &Location, environment: &Environment) -> bool {
     backend.works_as_written() || backend.is_completed_by(environment)
 }
 
-/// Describes each location in and below `top` that may have a state, but that its list lacks. This
-/// runs no program, so it knows only the Terragrunt units that are initialized.
-pub fn unlisted_locations(inventory: &mut Inventory<'_>, top: &Path) -> Vec<Message> {
-    let mut found = ByKeyFile::new();
-    inventory.add_modules(&inventory.lookup(top), top, &mut found);
+/// The locations of the modules that a search of `top` has `found`, and the modules for which the
+/// checkout shows none. This runs no program, so it locates only initialized Terragrunt units.
+pub(crate) fn known_locations<'a>(
+    inventory: &mut Inventory<'_>,
+    lookup: &Lookup,
+    found: &'a BTreeMap<PathBuf, Found>,
+    top: &Path,
+) -> (ByKeyFile, Vec<&'a Candidate>) {
+    let mut modules = modules_with_states(found, &lookup.environment, top);
+    let mut has_team = inventory.team_filter(lookup);
+    modules.retain(|module| has_team(module));
 
-    // Only a request would show whether a remote location has a state.
-    let may_have_state = |destination: &Destination| {
-        let backend = &destination.backend;
-        !backend.is_local() || !backend.existing_local_states().is_empty()
-    };
-
-    let mut problems = BTreeSet::new();
-    for (key_file, mut destinations) in found {
-        destinations.retain(may_have_state);
-        if let Ok(Some(list)) = StateList::read(&key_file) {
-            let unlisted = destinations.iter().filter(|it| list.lacks(it));
-            problems.extend(unlisted.map(|it| list.describe_unlisted(it)));
-        }
-    }
-    problems.into_iter().collect()
+    let mut located = ByKeyFile::new();
+    modules.retain(|module| inventory.add_module(lookup, module, &mut located).is_err());
+    (located, modules)
 }
 
 /// Lists the known locations of the modules in and below `top`.
@@ -262,12 +241,15 @@ pub fn unlisted_locations(inventory: &mut Inventory<'_>, top: &Path) -> Vec<Mess
 pub fn list_known_states(inventory: &mut Inventory<'_>, top: &Path) -> Result<KnownStates> {
     let lookup = inventory.lookup(top);
     let mut known = KnownStates::default();
-    let mut by_key_file = ByKeyFile::new();
+    let mut found = search(&lookup, top);
+    mark_shared_data(found.values_mut(), &lookup.environment);
+
+    let (mut by_key_file, unlocated) = known_locations(inventory, &lookup, &found, top);
     for key_file in inventory.key_files(&lookup, top) {
         by_key_file.entry(key_file).or_default();
     }
 
-    known.unlocated = inventory.add_modules(&lookup, top, &mut by_key_file);
+    known.unlocated = Vec::from_iter(unlocated.iter().map(|module| module.listing.path.clone()));
     inventory.add_units(&lookup, top, &mut by_key_file, &mut known)?;
 
     // A job can write to every location of a module whose line is `*`.
@@ -369,11 +351,12 @@ fn likely_workspaces(backend: &Backend, declared: Vec<String>, selected: String)
 
 /// A module without a backend or a state may be a child module, so it counts only if it is alone,
 /// or was set up for encryption.
-fn modules_with_states(lookup: &Lookup, top: &Path) -> Vec<Candidate> {
-    let environment = &lookup.environment;
-    let mut found = search(lookup, top);
-    mark_shared_data(found.values_mut(), environment);
-    let roots = BTreeSet::from_iter(roots_among(&found, environment));
+fn modules_with_states<'a>(
+    found: &'a BTreeMap<PathBuf, Found>,
+    environment: &Environment,
+    top: &Path,
+) -> Vec<&'a Candidate> {
+    let roots = BTreeSet::from_iter(roots_among(found, environment));
     let is_alone = found.len() == 1 && found.contains_key(top);
 
     // A unit's source may have a `backend` block for Terragrunt to complete.
@@ -392,9 +375,9 @@ fn modules_with_states(lookup: &Lookup, top: &Path) -> Vec<Candidate> {
     };
 
     found
-        .into_iter()
+        .iter()
         .filter_map(|(path, found)| match found {
-            Found::Directory(module) if has_state(&path, &module) => Some(module),
+            Found::Directory(module) if has_state(path, module) => Some(module),
             _ => None,
         })
         .collect()

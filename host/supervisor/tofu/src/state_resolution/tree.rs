@@ -288,7 +288,8 @@ impl Tree {
     }
 }
 
-fn is_team_file(name: &str) -> bool {
+/// Whether a file is named like a key file, or like its list of states.
+pub(crate) fn is_team_file(name: &str) -> bool {
     name.rsplit_once('.')
         .is_some_and(|(_, extension)| extension == "team" || extension == STATES_EXTENSION)
 }

@@ -1,54 +1,45 @@
-//! Finds key files that share a secret, as they do after an environment's directory was copied.
+//! Keeps a team's secret from being shared with another key file.
 //!
-//! Suppose that `staging/keyhost.team` is a copy of `prod/keyhost.team`, and Bob is added to it. He
-//! can then decrypt the states of `prod`, although its file does not list him. Removing him from
-//! the copy does not help, because he already knows the secret.
-//!
-//! A *generation* is one version of a key file's secret, and a file's members know all of its
-//! generations. So a file is *exposed* if another has its current generation, and has or had a
-//! member that the first file lacks. The files are not authenticated, because this user need not be
-//! a member of both.
-//!
-//! `team add` refuses to expose a file, and `status --check` fails for one that is exposed.
+//! [`findings::exposure`](crate::findings::exposure) says when a key file is *exposed*. `team add`
+//! refuses to expose one, and `status` looks at the key file of each state.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
 
 use keyhost_config::paths::{canonical, directory_of, shown};
 use keyhost_keys::error::{Result, refused};
-use keyhost_providers::NO_SERVICE;
 use keyhost_secrets::message::{Message, advice, command, message};
 use keyhost_team::contents::Contents;
 use keyhost_team::file::KeyFile;
-use keyhost_team::member::{Holder, Member};
 
 use super::TeamKey;
-use super::key_files::{Opens, read_all, top_of};
+use crate::checkout::Source;
+use crate::checkout::key_files::{KeyFiles, Opens, top_of};
 use crate::findings::CheckingCommand;
+use crate::findings::exposure::describe;
 use crate::status::TeamStatus;
 
 /// Compares the key files of states with the others in their repository, which it searches once.
 #[derive(Default)]
 pub struct Exposures {
+    check: CheckingCommand,
+    source: Source,
     /// The key files below each directory that was searched.
-    searched: BTreeMap<PathBuf, Vec<(PathBuf, Contents)>>,
+    searched: BTreeMap<PathBuf, Arc<KeyFiles>>,
     /// The result for each key file.
     checked: BTreeMap<PathBuf, Option<Message>>,
-    opens: Opens,
 }
 
 impl Exposures {
     /// Searches as thoroughly as `check` needs. A plain `status` promises nothing, so it looks only
     /// at the key files that may be in use. Only a proof is worth opening what Git ignores.
-    pub fn for_check(check: CheckingCommand) -> Self {
-        let opens = match check {
-            CheckingCommand::Show => Opens::Named,
-            CheckingCommand::Without => Opens::All,
-            _ => Opens::Unignored,
-        };
+    pub fn for_check(check: CheckingCommand, source: &Source) -> Self {
         Self {
-            opens,
-            ..Self::default()
+            check,
+            source: source.clone(),
+            searched: BTreeMap::new(),
+            checked: BTreeMap::new(),
         }
     }
 
@@ -70,9 +61,19 @@ impl Exposures {
         let files = self
             .searched
             .entry(top_of(&directory_of(&team.path)))
-            .or_insert_with_key(|top| read_all(top, self.opens, warn));
+            .or_insert_with_key(|top| {
+                let files = match self.check {
+                    CheckingCommand::Show => Arc::new(KeyFiles::read(top, Opens::Named)),
+                    CheckingCommand::Without => Arc::new(KeyFiles::read(top, Opens::All)),
+                    _ => self.source.repository_of(top).key_files(),
+                };
+                if let Some(omission) = files.omission() {
+                    warn(omission);
+                }
+                files
+            });
         // `files` includes the state's own key file, which has no outsiders compared with itself.
-        let found = exposure(&team.path, &own, files);
+        let found = describe(&team.path, &own, &files.valid);
         self.checked.insert(team.path.clone(), found.clone());
         Ok(found)
     }
@@ -87,9 +88,9 @@ impl TeamKey<'_> {
         let path = canonical(self.path());
         let top = top_of(&canonical(self.providers.config().directory()));
 
-        let mut omission = None;
-        let files = read_all(&top, Opens::All, |found| omission = Some(found));
+        let files = KeyFiles::read(&top, Opens::All);
         let copy = files
+            .valid
             .iter()
             .find(|(other_path, other)| *other_path != path && shares_accepted_secret(own, other));
 
@@ -104,7 +105,7 @@ impl TeamKey<'_> {
                 command!("rekey --recovery-identity FILE")
             )));
         }
-        match omission {
+        match files.omission() {
             Some(cause) => Err(refused(message!(
                 "cannot check whether another key file shares the secret of {name}",
                 cause = cause,
@@ -141,87 +142,4 @@ fn shares_accepted_secret(own: &Contents, other: &Contents) -> bool {
                 !generation.is_retired || !other.generations[position].is_retired
             })
     })
-}
-
-/// Describes how the `others` reveal the current secret of the key file at `path`, if they do.
-fn exposure(path: &Path, own: &Contents, others: &[(PathBuf, Contents)]) -> Option<Message> {
-    let mut causes: Vec<String> = Vec::new();
-    for (other_path, other) in others {
-        if other.has(&own.current().reference) {
-            for outsider in outsiders(own, other) {
-                causes.push(format!(
-                    "{} shares that secret and {outsider}",
-                    shown(other_path)
-                ));
-            }
-        }
-    }
-    if causes.is_empty() {
-        return None;
-    }
-
-    Some(message!(
-        "the secret of {} is known outside its team",
-        shown(path),
-        causes = causes
-    ))
-}
-
-/// Describes each present or former member of `other` that `own` lacks. A key provider is listed by
-/// its address, so it is also an outsider if that address has another key in `other`.
-fn outsiders(own: &Contents, other: &Contents) -> BTreeSet<String> {
-    let is_same_generation = own.current().reference == other.current().reference;
-    let mut found: BTreeSet<String> = BTreeSet::new();
-
-    for member in &other.members {
-        let holder = &member.holder;
-        match own.member(&holder.id()) {
-            None => {
-                found.insert(format!("lists the member {holder}"));
-            }
-            Some(listed) if has_other_key(listed, member, is_same_generation) => {
-                found.insert(format!("has another key for the member {holder}"));
-            }
-            Some(_) => {}
-        }
-    }
-
-    for (_, removal) in other.removals_since(own) {
-        // Replacing a provider's key is recorded as a removal, while the provider stays listed.
-        let is_replaced = other
-            .providers()
-            .any(|key| key.address.to_string() == removal.id);
-        // A key that `own` lists is no outsider. One that `other` lists again is no former member.
-        let is_listed = own.ids().chain(other.ids()).any(|id| id == removal.id);
-
-        if is_replaced {
-            found.insert(format!("has another key for the member {}", removal.name));
-        } else if !is_listed {
-            found.insert(format!("once listed the member {}", removal.name));
-        }
-    }
-    found
-}
-
-/// Whether two entries for one provider's address may have different keys.
-fn has_other_key(own: &Member, other: &Member, is_same_generation: bool) -> bool {
-    let (Holder::Provider(own_key), Holder::Provider(other_key)) = (&own.holder, &other.holder)
-    else {
-        return false;
-    };
-
-    // `services` says where each block of the provider gets its key, such as a KMS's URL and key.
-    if own_key.services != other_key.services {
-        return true;
-    }
-
-    // A passphrase has no service, which leaves only `secret`, the team's secret as encrypted for
-    // this member. That does not change within a generation. So if it differs, each file has added
-    // the provider separately after the copy, perhaps with another passphrase. Once either file has
-    // been rotated, nothing tells the two apart, so they count as one member.
-    let is_derived = own_key
-        .services
-        .iter()
-        .any(|service| service.ends_with(NO_SERVICE));
-    is_derived && is_same_generation && own.secret != other.secret
 }

@@ -16,8 +16,8 @@ use keyhost_team::file::KeyFile;
 use keyhost_team::member::{Holder, Member};
 use keyhost_team::recovery;
 
-use super::key_files::{Opens, read_all, top_of};
 use super::{NewMember, TeamKey};
+use crate::checkout::key_files::{KeyFiles, Opens, top_of};
 use crate::state_resolution::environment::Environment;
 use crate::state_resolution::lookup::Lookup;
 
@@ -143,11 +143,14 @@ impl TeamKey<'_> {
         let own = canonical(self.path());
         let directory = canonical(self.providers.config().directory());
 
-        let mut is_complete = true;
-        let mut files = read_all(&top_of(&directory), Opens::All, |warning| {
-            is_complete = false;
-            self.providers.user().warn_once(&warning);
-        });
+        let found = KeyFiles::read(&top_of(&directory), Opens::All);
+        let omission = found.omission();
+        if let Some(warning) = &omission {
+            self.providers.user().warn_once(warning);
+        }
+
+        let is_complete = omission.is_none();
+        let mut files = found.valid;
         files.retain(|(path, _)| *path != own);
         OtherFiles { files, is_complete }
     }

@@ -33,8 +33,8 @@ use keyhost_secrets::shown_text::sanitize;
 use keyhost_team::STATES_EXTENSION;
 use keyhost_team::file::KeyFile;
 
-use super::key_files::Found;
 use crate::agent::Session;
+use crate::checkout::key_files::Found;
 use crate::inventory::Inventory;
 use crate::inventory::scanned::Scanned;
 use crate::runner::module::Module;

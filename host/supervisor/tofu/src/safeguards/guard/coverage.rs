@@ -48,11 +48,17 @@ impl Coverage {
     /// exist, and only ends the search for each module's configuration outside Git.
     pub fn search(directory: &Path, config: &Path, is_named: bool) -> Self {
         let lookup = Lookup::new(Environment::current(), Some(config), !is_named);
-        let mut found = search(&lookup, directory);
-        // A stack's units get their guards from their sources.
-        found.retain(|path, _| path.iter().all(|part| part != STACK_DIRECTORY));
-        let roots = BTreeSet::from_iter(roots_among(&found, &lookup.environment));
-        let unused = BTreeSet::from_iter(unused_among(&found, &roots, directory));
+        Self::among(&search(&lookup, directory), &lookup, directory)
+    }
+
+    /// Like [`Coverage::search`], for what a search of `directory` has `found`.
+    pub(crate) fn among(
+        found: &BTreeMap<PathBuf, Found>,
+        lookup: &Lookup,
+        directory: &Path,
+    ) -> Self {
+        let roots = BTreeSet::from_iter(roots_among(found, &lookup.environment));
+        let unused = BTreeSet::from_iter(unused_among(found, &roots, directory));
 
         let start = canonical(directory);
         let ignored = LazyCell::new(|| repository(&start).map_or_default(git::ignored_paths));
@@ -66,10 +72,15 @@ impl Coverage {
 
         let mut encrypting = BTreeMap::new();
         for (path, result) in found {
+            // A stack's units get their guards from their sources.
+            if path.iter().any(|part| part == STACK_DIRECTORY) {
+                continue;
+            }
+
             let candidate = match result {
                 Found::Directory(candidate) => candidate,
                 // The path of a mistyped declaration does not exist, and so has no state.
-                Found::Failed(error) if path.exists() => {
+                Found::Failed(error) if path.exists() && canonical(path).starts_with(&start) => {
                     coverage.failures.push(error.explain());
                     continue;
                 }
@@ -95,12 +106,12 @@ impl Coverage {
                 coverage.stacks.push(path.clone());
             }
 
-            let is_root = roots.contains(&path);
-            let is_unused = unused.contains(&path);
+            let is_root = roots.contains(path);
+            let is_unused = unused.contains(path);
             // A user may have guarded a source, so that Terragrunt copies the guard into its units.
-            let has_guard = !guard_files(&path).is_empty();
+            let has_guard = !guard_files(path).is_empty();
             let is_covered = if is_root {
-                has_guard || !runs_encrypted_source(&candidate)
+                has_guard || !runs_encrypted_source(candidate)
             } else {
                 (has_guard || is_unused) && !is_ignored(&candidate.source)
             };
@@ -109,9 +120,9 @@ impl Coverage {
                 if is_unused {
                     coverage.without_backend.insert(path.clone());
                 }
-                coverage.modules.insert(path, config);
+                coverage.modules.insert(path.clone(), config);
             } else if !is_root && !is_unused && candidate.listing.is_module() {
-                coverage.exempt.insert(candidate.source);
+                coverage.exempt.insert(candidate.source.clone());
             }
         }
         coverage

@@ -12,6 +12,7 @@ use keyhost_secrets::message::{Message, advice, command, message};
 use keyhost_team::metadata::GenerationRef;
 
 use super::Retirement;
+use crate::checkout::key_files;
 use crate::inventory::Inventory;
 use crate::state_resolution::backend::describe_damaged;
 use crate::state_resolution::lookup::Lookup;
@@ -19,7 +20,6 @@ use crate::state_resolution::resolver::file_metadata;
 use crate::state_resolution::state_paths::StatePaths;
 use crate::state_resolution::states_advice::StatesAdvice;
 use crate::state_resolution::unreadable::Unreadable;
-use crate::team_commands::key_files;
 
 impl Retirement<'_> {
     /// Blocks the retirement with each state file in the `directories` that needs an earlier

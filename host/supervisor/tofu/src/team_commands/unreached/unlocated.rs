@@ -19,10 +19,10 @@ use keyhost_team::file::KeyFile;
 
 use super::state_files::StateFiles;
 use super::{DELETE_UNUSED, how_to_locate};
+use crate::checkout::key_files;
 use crate::inventory::Inventory;
 use crate::inventory::scanned::Scanned;
 use crate::state_resolution::state_list::{Record, StateList, all_lists_in};
-use crate::team_commands::key_files;
 
 /// Describes each line that fails a command, after the inventory's scan. `has_state` says whether
 /// the command has examined any state.

@@ -1,27 +1,23 @@
 //! Finds the key files in a directory tree, and the configurations and state files beside them.
 //!
 //! Key files are recognized by their contents, because a variable can give one any name, and so can
-//! whoever copies it. Git's index cannot stand in for that: it knows neither what a file is, nor
-//! whether it has changed on disk. `git grep` is slower, because it reads whole files. So a command
-//! that promises to find every copy opens every file, with as few system calls as possible, and the
-//! others [open fewer](Opens).
+//! whoever copies it. So a command that promises to find every copy opens every file, with as few
+//! system calls as possible, and the others [open fewer](Opens).
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
+use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use keyhost_config::lookup::{FILE_NAME, relative};
-use keyhost_config::paths::{argument, canonical, identity, is_absent, repository, shown};
-use keyhost_git as git;
+use keyhost_config::paths::{canonical, is_absent, repository, shown};
 use keyhost_keys::error::Error;
 use keyhost_keys::error::unit::unreadable_path;
-use keyhost_keys::key_provider::KeyProviders;
 use keyhost_secrets::message::{Explain, Message, message};
-use keyhost_secrets::threads::{map_on_cores, side_by_side};
+use keyhost_secrets::threads::map_on_cores;
 use keyhost_team::contents::Contents;
 use keyhost_team::file::{HEADER, KeyFile};
-use keyhost_team::metadata::GenerationRef;
 use keyhost_team::{STATES_EXTENSION, copies};
 use memchr::memmem;
 use rustix::fs::{Mode, OFlags, openat};
@@ -29,22 +25,96 @@ use rustix::fs::{Mode, OFlags, openat};
 use crate::state_resolution::backend::has_state_name;
 use crate::state_resolution::environment::Environment;
 use crate::state_resolution::lookup::Lookup;
-use crate::state_resolution::resolver::file_metadata;
-use crate::state_resolution::state_list::key_files_in;
-use crate::state_resolution::tree::{Files, Listing, Tree, is_ignored_data};
+use crate::state_resolution::tree::{Files, Listing, is_ignored_data};
 
 /// Leaves room for a byte order mark or a conflict marker before the header.
 const HEAD_LENGTH: usize = 64;
 
 /// Which files a search opens.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum Opens {
+#[derive(Clone, Copy)]
+pub(crate) enum Opens<'a> {
     /// Those that are named `*.team`, or that have a list of states, as every key file in use does.
     Named,
-    /// Also all others, except those that Git ignores, which can be very many.
-    Unignored,
-    #[default]
+    NamedAnd(&'a Paths),
     All,
+}
+
+/// The names of some files, by their absolute directories.
+pub(crate) struct Paths(HashMap<PathBuf, HashSet<OsString>>);
+
+impl FromIterator<PathBuf> for Paths {
+    fn from_iter<T: IntoIterator<Item = PathBuf>>(paths: T) -> Self {
+        let mut names = HashMap::<_, HashSet<_>>::new();
+        for path in paths {
+            if let Some((directory, name)) = path.parent().zip(path.file_name()) {
+                let beside = names.entry(directory.to_owned()).or_default();
+                beside.insert(name.to_owned());
+            }
+        }
+        Self(names)
+    }
+}
+
+/// The key files of a repository.
+pub(crate) struct KeyFiles {
+    /// The valid ones, with their absolute paths. The contents are not authenticated.
+    pub(crate) valid: Vec<(PathBuf, Contents)>,
+    directory_errors: Vec<Message>,
+    /// Why the other ones cannot be read.
+    pub(crate) errors: Vec<Message>,
+    lookup: Lookup,
+}
+
+impl KeyFiles {
+    pub(crate) fn read(top: &Path, opens: Opens<'_>) -> Self {
+        let lookup = Lookup::new(Environment::current(), None, true);
+        let found = search_with(&lookup, top, opens);
+
+        let mut files = Self {
+            valid: Vec::new(),
+            directory_errors: found.directory_errors,
+            errors: found.key_file_errors,
+            lookup,
+        };
+        for path in found.key_files {
+            let parsed = KeyFile::read(&relative(&path));
+            files.insert(path, parsed.map_err(Error::from));
+        }
+        files
+    }
+
+    /// Adds a key file that the search could not open, because it is only in Git's index.
+    pub(super) fn add(&mut self, path: &Path, bytes: &[u8]) {
+        let is_known = self.valid.iter().any(|(other, _)| other == path);
+        if !is_known && !self.lookup.excludes(path) {
+            let parsed = KeyFile::parse(bytes, &shown(path));
+            self.insert(path.to_owned(), parsed.map_err(Error::from));
+        }
+    }
+
+    fn insert(&mut self, path: PathBuf, parsed: Result<KeyFile, Error>) {
+        match parsed {
+            Ok(file) => self.valid.push((path, file.contents)),
+            Err(error) => {
+                // A suggested `team` command would act on this command's key file instead.
+                let error = error.explain().without_help();
+                if !self.errors.contains(&error) {
+                    self.errors.push(error);
+                }
+            }
+        }
+    }
+
+    /// Says what the search could not read, if anything.
+    pub(crate) fn omission(&self) -> Option<Message> {
+        let errors = [&self.directory_errors[..], &self.errors].concat();
+        (!errors.is_empty()).then(|| {
+            message!(
+                "the search for other key files is incomplete",
+                causes = errors
+            )
+        })
+    }
 }
 
 /// Why a search reports a file.
@@ -57,36 +127,35 @@ enum Match {
 
 /// The files in a directory tree that decide who has access, with absolute paths.
 #[derive(Default)]
-pub(super) struct Found {
-    pub(super) key_files: Vec<PathBuf>,
-    pub(super) configs: Vec<PathBuf>,
+pub(crate) struct Found {
+    pub(crate) key_files: Vec<PathBuf>,
+    pub(crate) configs: Vec<PathBuf>,
     /// The states and backups, by their names or their envelopes, whether or not a backend has them.
-    pub(super) state_files: Vec<PathBuf>,
+    pub(crate) state_files: Vec<PathBuf>,
     /// The other repositories, which were not searched.
-    pub(super) repositories: Vec<PathBuf>,
+    pub(crate) repositories: Vec<PathBuf>,
     /// Why there may be other files of any kind.
-    pub(super) directory_errors: Vec<Message>,
+    pub(crate) directory_errors: Vec<Message>,
     /// Why there may be other key files.
-    pub(super) key_file_errors: Vec<Message>,
+    pub(crate) key_file_errors: Vec<Message>,
 }
 
 /// Like the search for states, this skips downloads, other repositories and excluded paths.
-pub(super) fn search(lookup: &Lookup, top: &Path) -> Found {
+pub(crate) fn search(lookup: &Lookup, top: &Path) -> Found {
     search_with(lookup, top, Opens::All)
 }
 
 /// Like [`search`], but finds only the files that it `opens`.
-fn search_with(lookup: &Lookup, top: &Path, opens: Opens) -> Found {
+fn search_with(lookup: &Lookup, top: &Path, opens: Opens<'_>) -> Found {
     let top = canonical(top);
     let mut found = Found::default();
-    let mut list = |files| list_directories(lookup, &top, files, &mut found);
-    let (ignored, listings) = match opens {
-        Opens::Named => (HashSet::new(), list(Files::NearKeyFiles)),
-        Opens::Unignored => side_by_side(|| git::ignored_paths(&top), || list(Files::All)),
-        Opens::All => (HashSet::new(), list(Files::All)),
+    let files = match opens {
+        Opens::Named | Opens::NamedAnd(_) => Files::NearKeyFiles,
+        Opens::All => Files::All,
     };
+    let listings = list_directories(lookup, &top, files, &mut found);
 
-    let matches = map_on_cores(&listings, |listing| matches_in(listing, opens, &ignored));
+    let matches = map_on_cores(&listings, |listing| matches_in(listing, opens));
     for (path, reason) in matches.into_iter().flatten() {
         if !is_included(lookup, &path) {
             continue;
@@ -141,15 +210,9 @@ fn list_directories(lookup: &Lookup, top: &Path, files: Files, found: &mut Found
     listings
 }
 
-/// Examines the files of one directory. `ignored` has the paths that Git ignores, if they matter.
-fn matches_in(
-    listing: &Listing,
-    opens: Opens,
-    ignored: &HashSet<PathBuf>,
-) -> Vec<(PathBuf, Match)> {
+/// Examines the files of one directory.
+fn matches_in(listing: &Listing, opens: Opens<'_>) -> Vec<(PathBuf, Match)> {
     let directory = &listing.path;
-    let is_ignored = |path: &Path| !ignored.is_empty() && ignored.contains(path);
-    let opens_others = opens != Opens::Named && !directory.ancestors().any(is_ignored);
     let with_list = Vec::from_iter(
         listing
             .files
@@ -157,19 +220,22 @@ fn matches_in(
             .filter_map(|name| name.strip_suffix(STATES_EXTENSION)?.strip_suffix('.')),
     );
 
+    let mut names = Vec::from_iter(listing.files.iter().map(String::as_str));
+    if !matches!(opens, Opens::All) {
+        names.retain(|name| name.ends_with(".team") || with_list.contains(name));
+    }
+    if let Opens::NamedAnd(Paths(others)) = opens {
+        let others = others.get(directory).into_iter().flatten();
+        names.extend(others.filter_map(|name| name.to_str()));
+        names.sort_unstable();
+        names.dedup();
+    }
+
     let mut heads = Heads::of(listing);
     let mut matches = Vec::new();
-    for name in &listing.files {
+    for name in names {
         let is_named_team = name.ends_with(".team");
-        let is_named = is_named_team || with_list.contains(&name.as_str());
-        if !is_named && !opens_others {
-            continue;
-        }
         let path = directory.join(name);
-        if !is_named && is_ignored(&path) {
-            continue;
-        }
-
         let reason = match heads.read(name) {
             _ if name == FILE_NAME => Match::Config,
             Ok(head) if has_header(&head) => Match::KeyFile,
@@ -192,73 +258,15 @@ fn unreadable(path: &Path, error: &io::Error) -> Message {
     Error::from(unreadable_path(path, error)).explain()
 }
 
-/// Names the key file that an encrypted `file` needs, if the states of `providers` have another key.
-pub(crate) fn other_owner(providers: &KeyProviders<'_>, file: &Path) -> Option<Message> {
-    let generation = GenerationRef::of(&file_metadata(file)?)?;
-    let has_generation = |path: &Path| {
-        let contents = KeyFile::read(path).ok()?.contents;
-        contents.has(&generation).then_some(contents)
-    };
-    if providers
-        .teams()
-        .key_file_of_states()
-        .is_some_and(|own| has_generation(&own).is_some())
-    {
-        return None;
-    }
-
-    let tree = Tree::read(&top_of(&canonical(providers.config().directory())));
-    let (path, contents) = key_files_in(&tree)
-        .into_iter()
-        .find_map(|path| Some((path.clone(), has_generation(&path)?)))?;
-
-    let config = path.with_file_name(FILE_NAME);
-    let is_own_config = providers.config().file_path().map(identity).as_ref() == Some(&config);
-    let advice = if config.is_file() && !is_own_config {
-        format!("repeat the command with `--config {}`", argument(&config))
-    } else {
-        "repeat the command with the configuration, workspace or variables that select that key file".to_owned()
-    };
-    Some(contents.name_as_owner(&shown(&path)).help(advice))
-}
-
 /// Where to search for the key files that are related to an absolute directory. Outside a
 /// repository, that is the working directory if it contains this one.
-pub(super) fn top_of(directory: &Path) -> PathBuf {
+pub(crate) fn top_of(directory: &Path) -> PathBuf {
     let working = canonical(Path::new(""));
     match repository(directory) {
         Some(root) => root.to_owned(),
         None if directory.starts_with(&working) => working,
         None => directory.to_owned(),
     }
-}
-
-/// The unauthenticated contents of the valid key files below `top`.
-pub(super) fn read_all(
-    top: &Path,
-    opens: Opens,
-    warn: impl FnOnce(Message),
-) -> Vec<(PathBuf, Contents)> {
-    let lookup = Lookup::new(Environment::current(), None, true);
-    let found = search_with(&lookup, top, opens);
-
-    let mut errors = [found.directory_errors, found.key_file_errors].concat();
-    let mut files = Vec::new();
-    for path in found.key_files {
-        match KeyFile::read(&relative(&path)).map_err(Error::from) {
-            Ok(file) => files.push((path, file.contents)),
-            // A suggested `team` command would act on this command's key file instead.
-            Err(error) => errors.push(error.explain().without_help()),
-        }
-    }
-
-    if !errors.is_empty() {
-        warn(message!(
-            "the search for other key files is incomplete",
-            causes = errors
-        ));
-    }
-    files
 }
 
 /// Reads the start of each file in a directory.
@@ -304,7 +312,9 @@ impl<'a> Heads<'a> {
     }
 }
 
-fn has_header(head: &[u8]) -> bool {
+/// Whether a file starts like a key file.
+pub(super) fn has_header(start: &[u8]) -> bool {
+    let head = &start[..start.len().min(HEAD_LENGTH)];
     memmem::find(head, HEADER.as_bytes()).is_some()
 }
 
