@@ -1,5 +1,6 @@
 """What keyhost adds to everyday commands, as one table of ratios that is quick to measure."""
 
+import shutil
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
@@ -70,6 +71,27 @@ def in_large_repository(context: Context, setup: Setup) -> Iterator[Pair]:
         name = f"`{line}` of one module among {count:,} files ÷ alone"
         yield Pair(name, large.command(*words), small.command(*words), seconds=4)
 
+    cache = context.directory({})
+    first_run = replace(
+        large.command("keyhost", "--cache-dir", cache, "status", "--check", "m0"),
+        prepare=lambda: shutil.rmtree(cache / "ordinary-files", ignore_errors=True),
+    )
+    yield Pair("The same, in its first run", first_run, small.command("keyhost", "status", "--check", "m0"), seconds=4)
+
+
+def hook(context: Context, setup: Setup) -> Pair:
+    module_count, count = (2, 200) if context.smoke else (50, 100_000)
+    small, large = Repository(context, setup, module_count), Repository(context, setup, module_count)
+    large.add_other_files(count)
+
+    for repository in [small, large]:
+        (repository.root / "README.md").write_text("A change.\n")
+        repository.command("git", "add", "README.md").run()
+
+    words = ["keyhost", "doctor", "--offline"]
+    name = f"`doctor --offline` of one staged file and {module_count} modules, among {count:,} files ÷ alone"
+    return Pair(name, large.command(*words), small.command(*words), seconds=4)
+
 
 def pairs(context: Context, setups: plans.Setups) -> Iterator[Pair]:
     """Measure each pair before taking the next, which may stop its server."""
@@ -77,6 +99,7 @@ def pairs(context: Context, setups: plans.Setups) -> Iterator[Pair]:
     yield from with_key_service(context)
     yield from with_remote_states(context, setups[TEAM_SSH])
     yield from in_large_repository(context, setups[TEAM_SSH])
+    yield hook(context, setups[TEAM_SSH])
 
 
 def measure(context: Context, setups: plans.Setups) -> None:
