@@ -62,6 +62,25 @@ refused() {
     echo "${refusing[*]}"
 }
 
+# refused_for_files TEXT: like `refused`, for the commands of `keyhost state` that replace the module's
+# state: `rotate`, and `encrypt` with other contents. $ONLY selects them, and $FILE another file.
+refused_for_files() {
+    local command before refusing=() file=${FILE:-terraform.tfstate}
+    for command in ${ONLY:-rotate encrypt}; do
+        local arguments=("$file")
+        [ "$command" = rotate ] || arguments=(- --output "$file")
+        before=$(stored_data)
+        if plain_state | keyhost state "$command" "${arguments[@]}" &>"$MESSAGE" ||
+            [ "$before" != "$(stored_data)" ] ||
+            [[ $(unwrap <"$MESSAGE") != *"$1"*"note: see docs/reference/rules.md#"* ]]; then
+            sed "s/^/$command: /" "$MESSAGE"
+        else
+            refusing+=("$command")
+        fi
+    done
+    echo "${refusing[*]}"
+}
+
 # use_methods PRIMARY [FALLBACK]: selects the methods of `state` and `plan` in a file from `team_config`.
 use_methods() {
     local body="method = method.$1${2:+\\nfallback { method = method.$2 \}}"

@@ -28,8 +28,8 @@ use std::sync::Arc;
 
 use keyhost_config::Config;
 use keyhost_config::generate::{Block, Body};
-use keyhost_config::lookup::FILE_NAME;
-use keyhost_config::paths::{canonical, directory_of, identity, repository};
+use keyhost_config::inputs::Inputs;
+use keyhost_config::paths::{canonical, directory_of};
 use keyhost_config::target::TargetName;
 use keyhost_keys::error::{Result, failure};
 use keyhost_keys::key_provider::KeyProviders;
@@ -237,38 +237,30 @@ impl Encryption {
 
 /// A `TF_ENCRYPTION` for a wrapper whose own configuration encrypts nothing. Its only target is
 /// an unused data source, whose key `tofu` still requests. The agent can then refuse a module
-/// whose configuration does encrypt. Returns `None` if a finished search finds none that does.
+/// whose configuration does encrypt, which may be in any repository.
+///
+/// The `TF_ENCRYPTION` of `inherited` is kept, because a module's own block may need it.
 ///
 /// # Errors
-/// If the call to the agent cannot be encoded.
-pub fn render_probe(encryption: &Encryption, agent: &Agent) -> Result<Option<Zeroizing<String>>> {
+/// If the call to the agent cannot be encoded, or the inherited value is invalid.
+pub fn render_probe(
+    encryption: &Encryption,
+    agent: &Agent,
+    inherited: &Inputs,
+) -> Result<Zeroizing<String>> {
     let lookup = &agent.resolver.lookup;
-    // A search that was cut off may have missed a configuration.
-    let may_encrypt = if lookup.searches_for_configs {
-        let configs = agent.resolver.visible_configs();
-        configs.iter().any(|loaded| loaded.has_targets()) || lookup.tree().is_cut_off
-    } else {
-        // The user has named a file, but a module may have one of its own. Outside Git, the tree
-        // starts in the working directory, and the project may start above that.
-        let tree = Tree::read(&lookup.top());
-        let above = tree.top.ancestors().map(|parent| parent.join(FILE_NAME));
-        let has_other = above
-            .filter(|_| repository(&tree.top).is_none())
-            .chain(tree.configs)
-            .any(|path| path.is_file() && identity(&path) != agent.root().identity());
-        has_other || tree.is_cut_off
-    };
-    if !may_encrypt {
-        return Ok(None);
+    if lookup.searches_for_configs {
+        // As for any wrapper, load the configurations before the command can change them.
+        agent.resolver.visible_configs();
     }
 
     let mut blocks = Blocks::default();
     add_plaintext_probe(encryption, agent, &mut blocks)?;
-    let mut text = blocks.into_body().format();
+    let mut text = inherited.encryption_with(&blocks.into_body().format())?;
     if !lookup.searches_for_configs {
         text.insert_str(0, NOT_FOR_SHIM);
     }
-    Ok(Some(Zeroizing::new(text)))
+    Ok(Zeroizing::new(text))
 }
 
 /// With [`Access::ReadOnly`], lets only the [recovery

@@ -43,7 +43,7 @@ pub use encryption::{
 };
 pub use inventory::root_modules::{find_modules, find_root_modules};
 pub use rekey::Rekeyed;
-pub use rekey::listing::take_rekeyed_lists;
+pub use rekey::command::{Leftovers, RekeyCommand, RekeyOutcome};
 pub use request::committed::BlockRequest;
 pub use rules::unprotected::check_unprotected;
 pub use runner::module::Module;

@@ -21,9 +21,11 @@
 //! `state pull` followed by `state push` is not safe. No lock is held in between, and `push` skips
 //! its serial check if the stored state is empty, so it would undo a concurrent `destroy`.
 
+pub(super) mod command;
+
 mod backups;
 mod direct;
-pub(super) mod listing;
+mod listing;
 mod local_copy;
 mod lock_info;
 mod locked_state;

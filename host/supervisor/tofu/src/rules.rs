@@ -75,8 +75,7 @@ const CHECKS: &[(Rule, Moment, Check)] = &[
     (OwnMethods,   Every,       Tofu(plaintext::check)),
     (OwnMethods,   Every,       Tofu(own_methods::check_dependency)),
     (OwnMethods,   Start,       Tofu(own_methods::check_backend)),
-    (OwnMethods,   Every,       Tofu(committed_blocks::check_state)),
-    (OwnMethods,   Start,       Tofu(committed_blocks::check_other_targets)),
+    (OwnMethods,   Early,       Tofu(committed_blocks::check)),
     (OwnMethods,   UsersStart,  Tofu(direct_outputs::check_request)),
 
     // These precede rule 3, which may prompt or run `tofu`.

@@ -291,7 +291,12 @@ impl<'a> FileKeys<'a> {
         if self.command.options.target.is_none()
             && let Err(owner) = self.check_owner(file)
         {
-            return failure(error.explain().without_help().cause(&owner));
+            return failure(
+                error
+                    .explain()
+                    .without_help()
+                    .cause(&owner.explain().without_rule()),
+            );
         }
         error
     }

@@ -210,11 +210,15 @@ impl Setup {
         }
 
         // A wrapper may start `tofu` in a module whose own configuration does encrypt. A *probe* is
-        // a `TF_ENCRYPTION` that provides no key, but lets the agent refuse such a module. There is
-        // none if it is certain that no configuration in the repository encrypts.
+        // a `TF_ENCRYPTION` that provides no key, but lets the agent refuse such a module.
         if self.invocation.mode == Mode::Wrapper {
-            let probe = render_probe(&global.tofu_encryption()?, &self.agent)?;
-            return Ok(probe.map(TfEncryption::Settings));
+            let inherited = if self.keeps_environment {
+                global.inputs()?
+            } else {
+                Inputs::default()
+            };
+            let probe = render_probe(&global.tofu_encryption()?, &self.agent, &inherited)?;
+            return Ok(Some(TfEncryption::Settings(probe)));
         }
 
         // The command needs no key, or the user runs it through `exec` for ephemeral values.

@@ -234,11 +234,16 @@ impl UnitError {
     /// The rule that this error applies. `DifferentInputs` serves several, so its message has the rule.
     fn rule(&self) -> Option<Rule> {
         match self {
-            Self::Unencrypted { .. } | Self::UnknownDependency | Self::PlaintextBackend { .. } => {
-                Some(Rule::OwnMethods)
-            }
+            Self::Unencrypted { .. }
+            | Self::UnknownDependency
+            | Self::PlaintextBackend { .. }
+            | Self::PlaintextStateFile { .. } => Some(Rule::OwnMethods),
             Self::ReaderChange(_) | Self::OwnBlock { .. } => Some(Rule::Readers),
-            Self::SavedPlan(_) | Self::AmbiguousVariable { .. } => Some(Rule::RightKey),
+            Self::SavedPlan(_)
+            | Self::AmbiguousVariable { .. }
+            | Self::OtherStateFile { .. }
+            | Self::UnclearCommand { .. }
+            | Self::WorkspaceMigration => Some(Rule::RightKey),
             Self::StateList(_) => Some(Rule::ListedStates),
             Self::UnknownLocation { .. } => Some(Rule::Unchecked),
             Self::UnlockedWrite | Self::LocalWorkspaceFromFile | Self::MissingSource => {

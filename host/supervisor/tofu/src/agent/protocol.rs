@@ -30,7 +30,7 @@ use crate::state_resolution::caller::Caller;
 
 pub(crate) const SOCKET_NAME: &str = "run";
 
-const CALL_OPTION: &str = "--keyhost-call";
+pub(crate) const CALL_OPTION: &str = "--keyhost-call";
 
 pub(crate) type AgentRequest = Request<Caller, Call>;
 

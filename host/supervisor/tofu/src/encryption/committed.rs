@@ -16,6 +16,8 @@
 //! when it decrypts. So a method's name decides which states it can read. [`remote_states`] deals
 //! with the names that other modules use.
 
+pub(crate) mod settings;
+
 mod remote_states;
 
 use std::path::Path;

@@ -3,14 +3,10 @@
 //! The [rules](crate::rules) give a location its line before a state there is rewritten. The line in
 //! another key file's list goes once every workspace of the location has left that key.
 
-use std::collections::BTreeSet;
-use std::path::PathBuf;
-
 use keyhost_config::paths::canonical;
 use keyhost_keys::error::Result;
 use keyhost_team::file::KeyFile;
 
-use crate::agent::take_changed_lists;
 use crate::rekey::Rekeyed;
 use crate::runner::module::Module;
 use crate::state_resolution::state_list::{Conflicts, StateList, key_files_in};
@@ -53,9 +49,4 @@ impl Module<'_> {
         }
         Ok(())
     }
-}
-
-/// The lists of states that have changed since the last call, and should be committed.
-pub fn take_rekeyed_lists(module: &Module<'_>) -> BTreeSet<PathBuf> {
-    take_changed_lists(module.runner.agent())
 }

@@ -5,7 +5,8 @@
 //!
 //! keyhost sees the stored state if its *agent* decrypts it for `tofu`, or if it is an unencrypted
 //! local file. For any other state, it can only check that this `tofu` meets the module's
-//! `required_version`.
+//! `required_version`, and is no older than the one that runs in the module itself. `tofu` does not
+//! reveal which version has written such a state.
 
 use std::fs;
 use std::time::Duration;
@@ -14,10 +15,10 @@ use keyhost_config::paths::module_name;
 use keyhost_config::requirements::required_versions;
 use keyhost_keys::agent::protocol::MAXIMUM_SIZE;
 use keyhost_keys::error::tofu::{command_failure, temporary_failure};
-use keyhost_keys::error::{RekeyError, Result, TofuError};
+use keyhost_keys::error::{RekeyError, Result, TofuError, failure};
 use keyhost_keys::state::fields::Fields;
 use keyhost_providers::metadata::StoredMetadata;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Rule, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::{file, shown_text};
 use keyhost_states::envelope::Contents;
@@ -28,7 +29,7 @@ use crate::encryption::Encryption;
 use crate::runner::messages::find_state;
 use crate::runner::module::Module;
 use crate::runner::process::Observed;
-use crate::runner::version::warn_about_other_version;
+use crate::runner::version::OtherVersion;
 
 const READ_FAILED: &str = "tofu failed to read the state";
 
@@ -81,8 +82,15 @@ pub(super) fn take_snapshot(
     let keeps_version = stored
         .as_ref()
         .is_some_and(|stored| stored.has_same_writer(&snapshot.fields));
-    if !keeps_version {
-        warn_about_other_version(module);
+    if !keeps_version && let Some(version) = OtherVersion::of(module) {
+        if stored.is_none() && version.is_older() {
+            return Err(failure(message!(
+                "this tofu might drop fields of the state, which keyhost cannot compare",
+                cause = version.describe(),
+                under = Rule::Losses
+            )));
+        }
+        agent.warn(&version.describe());
     }
 
     match stored {

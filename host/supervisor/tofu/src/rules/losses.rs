@@ -9,7 +9,7 @@ use keyhost_config::target::TargetName;
 use keyhost_config::terragrunt;
 use keyhost_keys::error::{Result, UnitError, failure};
 use keyhost_keys::key_provider::KeyProviders;
-use keyhost_secrets::message::{advice, command, message};
+use keyhost_secrets::message::{Rule, advice, command, message};
 
 use super::key_check::proof::{self, OtherKey};
 use super::write::{New, StateFile, Write};
@@ -153,7 +153,8 @@ pub(super) fn check_backend_settings(write: &Write<'_>, file: &StateFile<'_>) ->
     }
     Err(failure(message!(
         "the file holds tofu's backend settings, not a state",
-        help = "leave out the files in .terraform"
+        help = "leave out the files in .terraform",
+        under = Rule::Losses
     )))
 }
 

@@ -16,11 +16,13 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use keyhost_config::Context;
+use keyhost_config::outline::Outline;
 use keyhost_config::paths::{canonical, directory_of, module_name};
 use keyhost_config::states::Declaration;
 use keyhost_keys::agent::protocol::Payload;
 use keyhost_keys::error::tofu::command_failure;
 use keyhost_keys::error::{Error, Result, TofuError, failure};
+use keyhost_keys::migration::{Migration, OtherMethod};
 use keyhost_secrets::file;
 use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text::sanitize;
@@ -721,9 +723,22 @@ impl Outputs {
             return Ok(outputs.clone());
         }
 
-        let outputs =
-            Module::at(runner.clone(), Location::new(site), launch)?.outputs(workspace)?;
+        let runner = runner_for_dependency(runner, &site.working);
+        let outputs = Module::at(runner, Location::new(site), launch)?.outputs(workspace)?;
         self.known.lock().insert(key, outputs.clone());
         Ok(outputs)
     }
+}
+
+/// A dependency's directory may lack the method of a migration, because Terragrunt reads outputs there
+/// without generating its files again. Until the dependency is migrated, keyhost's keys read its state.
+fn runner_for_dependency<'a>(runner: &Runner<'a>, directory: &Path) -> Runner<'a> {
+    let mut runner = runner.clone();
+    if let Some(OtherMethod::Module(method)) = runner.migration.method() {
+        let inputs = runner.agent().environment().inputs();
+        if !Outline::read(directory, &inputs).methods.contains(method) {
+            runner.migration = Migration::None;
+        }
+    }
+    runner
 }

@@ -3,30 +3,48 @@
 use std::process::Stdio;
 
 use keyhost_config::paths::module_name;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::shown_text::sanitize;
 
 use super::module::Module;
 use super::scratch::Scratch;
-use super::{command, process};
+use super::{command, messages, process};
 
-/// Warns if the two versions differ. This starts `tofu` twice, so call it only if something
-/// suggests a difference.
-pub(crate) fn warn_about_other_version(module: &Module<'_>) {
-    if let Some(scratch) = module.existing_scratch()
-        && let Some(own) = version(module, None)
-        && let Some(used) = version(module, Some(scratch))
-        && used != own
-    {
-        let warning = message!(
-            "keyhost runs OpenTofu {used}, but {} uses {own}",
-            module_name(module.location.site.source()),
+/// The versions of OpenTofu in the two modules, which differ.
+pub(crate) struct OtherVersion {
+    used: String,
+    own: String,
+    /// The name of the real module.
+    module: String,
+}
+
+impl OtherVersion {
+    /// This starts `tofu` twice, so call it only if something suggests a difference.
+    pub(crate) fn of(module: &Module<'_>) -> Option<Self> {
+        let scratch = module.existing_scratch()?;
+        let own = version(module, None)?;
+        let used = version(module, Some(scratch))?;
+
+        let module = module_name(module.location.site.source());
+        (used != own).then_some(Self { used, own, module })
+    }
+
+    /// Whether keyhost's `tofu` may not know all the fields that the module's writes. A patch release
+    /// adds none.
+    pub(crate) fn is_older(&self) -> bool {
+        let minor = |version| messages::version(version, "");
+        matches!((minor(&self.used), minor(&self.own)), (Some(used), Some(own)) if used < own)
+    }
+
+    pub(crate) fn describe(&self) -> Message {
+        let Self { used, own, module } = self;
+        message!(
+            "keyhost runs OpenTofu {used}, but {module} uses {own}",
             cause =
                 "keyhost runs tofu in a temporary module, for which another version is selected",
             help =
                 "set KEYHOST_TOFU (for Terragrunt, also TG_TF_PATH) to the path of OpenTofu {own}"
-        );
-        module.runner.agent().warn(&warning);
+        )
     }
 }
 

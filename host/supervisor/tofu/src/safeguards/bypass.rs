@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
 use keyhost_config::lookup;
-use keyhost_config::paths::{canonical, shown};
+use keyhost_config::paths::{canonical, identity, shown};
 use keyhost_keys::error::{Error, Result, TofuError, failure};
 use keyhost_keys::migration::Migration;
 use keyhost_policy::kind::PluginKind;
@@ -159,6 +159,13 @@ impl BypassCheck {
     fn search(&self, agent: &Agent) -> (Vec<PathBuf>, Vec<Message>) {
         let lookup = &agent.resolver.lookup;
         let repository = Tree::read(&lookup.top());
+        // A command that only gets tokens need not run in a project that keyhost encrypts.
+        let root = agent.root();
+        let is_root = |config: &PathBuf| identity(config) == root.identity();
+        if !root.has_targets() && !repository.is_cut_off && repository.configs.iter().all(is_root) {
+            return (Vec::new(), Vec::new());
+        }
+
         let hidden = repository.read_hidden();
         let downloads = self
             .downloads

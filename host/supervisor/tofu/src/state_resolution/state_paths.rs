@@ -16,7 +16,7 @@ use keyhost_config::paths::{absolute, canonical, directory_of, module_name, show
 use keyhost_config::states::Declaration;
 use keyhost_config::{Config, Context, workspace};
 use keyhost_keys::error::{Result, failure};
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Rule, message};
 use keyhost_secrets::shown_text::sanitize;
 
 use super::backend::Backend;
@@ -131,7 +131,8 @@ impl StatePaths {
         Err(failure(message!(
             "{} belongs to another {subject}, which has its own key",
             shown(file),
-            help = "{advice}"
+            help = "{advice}",
+            under = Rule::RightKey
         )))
     }
 

@@ -21,7 +21,7 @@ use crate::runner::process;
 use crate::runner::process::Finished;
 use crate::runner::scratch::{OVERRIDE_FILE, Scratch};
 use crate::runner::variables::Variables;
-use crate::runner::version::warn_about_other_version;
+use crate::runner::version::OtherVersion;
 use crate::state_resolution::backend::Backend;
 
 pub(super) const INIT: [&str; 3] = ["init", "-no-color", "-get=false"];
@@ -115,7 +115,9 @@ impl Module<'_> {
             None => {
                 // Missing credentials or another version of `tofu` may explain the failure.
                 self.warn_if_unconfirmed();
-                warn_about_other_version(self);
+                if let Some(version) = OtherVersion::of(self) {
+                    self.runner.agent().warn(&version.describe());
+                }
                 Err(init.error("tofu failed to configure the backend").into())
             }
             // A mirror must have its temporary backend, or a write could reach the real state.
