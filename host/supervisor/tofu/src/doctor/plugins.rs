@@ -21,6 +21,7 @@ use keyhost_storage::{MemoryStorage, Storage};
 
 use super::{Doctor, Report};
 use crate::findings::{Finding, Kind};
+use crate::state_resolution::environment::is_automated;
 
 /// The buckets that loading a plugin reads: the store's own encryption key, and the records of the
 /// keys that plugins take from key providers.
@@ -135,7 +136,9 @@ impl Doctor<'_> {
         storage: Arc<dyn Storage>,
         report: &mut Report,
     ) -> Result<()> {
-        let resource = EphemeralResources::new(self.providers(), storage).load(address)?;
+        let resource = EphemeralResources::new(self.providers(), storage)
+            .automated(is_automated())
+            .load(address)?;
         self.check_proxy(address)?;
 
         (self.before_lease)();
