@@ -54,6 +54,8 @@ pub(super) struct Summary {
     with_state: BTreeSet<PathBuf>,
     /// The findings that no state's own rows show, such as those about guards and lists.
     others: Vec<Finding>,
+    /// The same before they were [`aimed`], which can make one finding differ between workspaces.
+    as_found: Vec<Finding>,
     /// Whether `others` includes the findings of a checkout.
     has_checkout: bool,
     pub(super) has_state: bool,
@@ -76,8 +78,11 @@ impl Summary {
         if status.exists {
             self.with_state.insert(canonical(place.directory));
         }
-        let findings = status.findings().into_iter();
-        self.extend(findings.map(|finding| aimed(finding, advice)).collect());
+        for finding in status.findings() {
+            if self.is_new(&finding) {
+                self.others.push(aimed(finding, advice));
+            }
+        }
         if let Some(team) = &status.team {
             self.key_versions.add(&team.member_versions, advice);
             if !team.accepted.is_empty() {
@@ -100,17 +105,25 @@ impl Summary {
         }
     }
 
-    /// Adds findings, apart from those that the states' rows and the key versions already cover.
     pub(super) fn extend(&mut self, findings: Vec<Finding>) {
         for finding in findings {
-            let is_covered = matches!(
-                finding.kind,
-                Kind::OutdatedState | Kind::Forgeable | Kind::MemberVersion
-            );
-            if !is_covered && !self.others.contains(&finding) {
+            if self.is_new(&finding) {
                 self.others.push(finding);
             }
         }
+    }
+
+    /// Holds once for each finding that the states' rows and the key versions do not cover.
+    fn is_new(&mut self, finding: &Finding) -> bool {
+        let is_covered = matches!(
+            finding.kind,
+            Kind::OutdatedState | Kind::Forgeable | Kind::MemberVersion
+        );
+        if is_covered || self.as_found.contains(finding) {
+            return false;
+        }
+        self.as_found.push(finding.clone());
+        true
     }
 
     /// Adds the findings of a checkout, after those of its states. Reading a Terragrunt unit's state
