@@ -118,14 +118,16 @@ fn prepared_unit(
     };
 
     // A preview reads no outputs of dependencies, so it cannot know a location that depends on one.
-    if !rendered.unreal_inputs.is_empty()
-        && let Ok((_, variables)) = evidence.module.backend(&Declaration::default())
-        && rendered
-            .unreal_inputs
-            .iter()
-            .any(|name| variables.contains(name))
+    if !rendered.unreal_variables.is_empty()
+        && let Ok((backend, inputs)) = evidence.module.backend(&Declaration::default())
     {
-        return Err(preview::needs_outputs());
+        let selects_location = |name: &String| match name.strip_prefix(preview::INPUT_PREFIX) {
+            Some(input) => inputs.iter().any(|used| used == input),
+            None => backend.may_be_located_by(name),
+        };
+        if rendered.unreal_variables.iter().any(selects_location) {
+            return Err(preview::needs_outputs());
+        }
     }
 
     let (locations, gaps) = evidence.locations()?;

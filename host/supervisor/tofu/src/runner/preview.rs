@@ -24,6 +24,9 @@ use crate::state_resolution::backend::is_any_option;
 /// is out of reach. `init` must finish all the same, and can do without that unit.
 pub(crate) const TIME_LIMIT: Duration = Duration::from_secs(60);
 
+/// Terragrunt passes each of a unit's `inputs` in an environment variable with this prefix.
+pub(crate) const INPUT_PREFIX: &str = "TF_VAR_";
+
 pub(crate) struct Preview {
     downloads: TempDir,
 }
@@ -57,25 +60,39 @@ pub(crate) fn needs_outputs() -> Error {
 }
 
 /// Checks the result of `terragrunt render` for the unit in `directory`. Returns the names of the
-/// inputs that are not real.
+/// environment variables that `tofu` would get without their real values.
 pub(super) fn check_rendered(directory: &Path, config: &Value) -> Result<Vec<String>> {
     let settings = match dependent_settings(directory) {
         Some(settings) => settings,
         None if names(&config["dependency"]).is_empty() => return Ok(Vec::new()),
-        None => return Err(needs_outputs()),
+        None => {
+            return Err(failure(message!(
+                "it has a dependency, and keyhost cannot find or parse all of its files"
+            )));
+        }
     };
 
-    let mut inputs = Vec::new();
+    let of_input = |name: &str| format!("{INPUT_PREFIX}{name}");
+    let mut variables = Vec::new();
     for path in &settings {
         let path = Vec::from_iter(path.iter().map(String::as_str));
         match path[..] {
-            ["inputs"] => inputs.extend(names(&config["inputs"])),
-            ["inputs", name, ..] => inputs.push(name.to_owned()),
+            ["inputs"] => {
+                variables.extend(names(&config["inputs"]).iter().map(|name| of_input(name)));
+            }
+            ["inputs", name, ..] => variables.push(of_input(name)),
+            ["terraform", "extra_arguments", block, "env_vars"] => {
+                let block = &config["terraform"]["extra_arguments"][block];
+                variables.extend(names(&block["env_vars"]));
+            }
+            ["terraform", "extra_arguments", _, "env_vars", name, ..] => {
+                variables.push(name.to_owned());
+            }
             _ if may_select_location(&path, config) => return Err(needs_outputs()),
             _ => {}
         }
     }
-    Ok(inputs)
+    Ok(variables)
 }
 
 /// Whether the setting at `path` of the rendered `config` can affect where the unit's states are.

@@ -136,8 +136,8 @@ pub(crate) struct Rendered {
     /// The `config` of a `remote_state` block for S3. With it, `status` checks whether Terragrunt
     /// would find unencrypted outputs in the bucket.
     bucket: Option<Value>,
-    /// In a [preview], the inputs that lack their real values.
-    pub(crate) unreal_inputs: Vec<String>,
+    /// In a [preview], the environment variables of `tofu` that lack their real values.
+    pub(crate) unreal_variables: Vec<String>,
 }
 
 /// A unit in the output of `terragrunt find`. Its paths are relative to the searched directory.
@@ -306,7 +306,7 @@ impl<'a> Terragrunt<'a> {
             source,
             program,
             bucket,
-            unreal_inputs: match outputs.preview {
+            unreal_variables: match outputs.preview {
                 Some(_) => preview::check_rendered(&self.directory, &config)?,
                 None => Vec::new(),
             },

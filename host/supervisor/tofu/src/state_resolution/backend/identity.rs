@@ -39,6 +39,23 @@ const DATABASE_PARAMETERS: [(&str, &str); 6] = [
 ];
 
 impl Backend {
+    /// Whether an environment variable may select the location.
+    pub(crate) fn may_be_located_by(&self, variable: &str) -> bool {
+        let is_setting = VARIABLES
+            .iter()
+            .any(|(kind, _, name)| *kind == self.kind && *name == variable);
+        let selects_server = match self.kind.as_str() {
+            "kubernetes" => variable == "KUBE_HOST" || variable.starts_with("KUBE_CONFIG_PATH"),
+            "pg" => DATABASE_PARAMETERS
+                .iter()
+                .any(|(_, name)| *name == variable),
+            _ => false,
+        };
+        // These can pass `-backend-config`.
+        let has_options = matches!(variable, "TF_CLI_ARGS" | "TF_CLI_ARGS_init");
+        is_setting || selects_server || has_options
+    }
+
     /// The settings that select the location, with those from `environment`, and no credential.
     pub(crate) fn identity(&self, environment: &Environment) -> Settings {
         let mut identity: Settings = self
