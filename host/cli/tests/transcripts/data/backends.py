@@ -3,6 +3,7 @@
 Usage: backends.py PORT KIND ARGUMENT
 
   gcs DIRECTORY     Google Cloud Storage. Each object is a file in DIRECTORY.
+  kubernetes NAME   A Kubernetes cluster of any name, which keeps its secrets in memory.
   unlisted-s3 PORT  Forwards requests to the S3 server at PORT, but denies listing a bucket.
   hang-up FILE      Closes every connection, and creates FILE if the client sent anything.
 """
@@ -13,6 +14,7 @@ from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from socketserver import BaseRequestHandler
+from typing import ClassVar
 from urllib.parse import parse_qs, unquote, urlsplit
 
 PORT, KIND, ARGUMENT = sys.argv[1:]
@@ -79,6 +81,46 @@ class Gcs(Handler):
         self.respond(204)
 
 
+class Kubernetes(Handler):
+    """Has one namespace, in which every lease exists already."""
+
+    secrets: ClassVar[dict] = {}
+    # A client may send a lease as Protocol Buffers, so each is kept with its content type.
+    leases: ClassVar[dict] = {}
+
+    def reply(self, status, body, content_type="application/json"):
+        self.send_response(status)
+        self.send_header("Content-Type", content_type)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def reply_object(self, status, kind, fields):
+        self.reply(status, json.dumps({"apiVersion": "v1", "kind": kind} | fields).encode())
+
+    def handle_request(self):
+        body = self.body()
+        path = urlsplit(self.path).path
+        name = path.rpartition("/")[2]
+        if "/leases/" in path:
+            if body:
+                self.leases[name] = (body, self.headers["Content-Type"])
+            free = json.dumps({"metadata": {"name": name}}).encode()
+            self.reply(200, *self.leases.get(name, (free,)))
+        elif body:
+            secret = json.loads(body)
+            self.secrets[secret["metadata"]["name"]] = secret
+            self.reply_object(200, "Secret", secret)
+        elif name == "secrets":
+            self.reply_object(200, "SecretList", {"items": list(self.secrets.values())})
+        elif name in self.secrets:
+            self.reply_object(200, "Secret", self.secrets[name])
+        else:
+            self.reply_object(404, "Status", {"status": "Failure", "reason": "NotFound", "code": 404})
+
+    do_GET = do_POST = do_PUT = handle_request
+
+
 class UnlistedS3(Handler):
     def forward(self):
         if "list-type" in self.query():
@@ -103,5 +145,5 @@ class HangUp(BaseRequestHandler):
             Path(ARGUMENT).touch()
 
 
-handler = {"gcs": Gcs, "unlisted-s3": UnlistedS3, "hang-up": HangUp}[KIND]
+handler = {"gcs": Gcs, "kubernetes": Kubernetes, "unlisted-s3": UnlistedS3, "hang-up": HangUp}[KIND]
 ThreadingHTTPServer(("127.0.0.1", int(PORT)), handler).serve_forever()

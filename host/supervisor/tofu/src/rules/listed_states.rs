@@ -39,7 +39,7 @@ pub(super) fn list_location(request: &KeyRequest<'_>) -> Result<()> {
         }
         _ => run.effects.backend.clone(),
     };
-    if list.has(&destination) {
+    if list.covers(&destination) {
         return Ok(());
     }
 

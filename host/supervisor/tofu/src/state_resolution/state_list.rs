@@ -138,12 +138,9 @@ impl StateList {
     }
 
     /// Whether the module needs no line, because it is in another repository than the list, or has
-    /// one with `*`, or one for [any cluster](Self::any_cluster).
+    /// one with `*`.
     pub(crate) fn exempts(&self, destination: &Destination) -> bool {
-        let any_cluster = self.any_cluster(destination);
-        self.is_outside(&destination.source)
-            || self.has_wildcard_for(&destination.source)
-            || any_cluster.is_some_and(|record| self.has_digest_of(&record))
+        self.is_outside(&destination.source) || self.has_wildcard_for(&destination.source)
     }
 
     /// An earlier release's line for this location, if that did not name the Kubernetes cluster.
@@ -188,9 +185,15 @@ impl StateList {
         digest.is_some_and(|digest| self.digests.contains(digest))
     }
 
+    /// Whether the location has its own line, or one for [any cluster](Self::any_cluster).
+    pub(crate) fn covers(&self, destination: &Destination) -> bool {
+        let any_cluster = self.any_cluster(destination);
+        self.has(destination) || any_cluster.is_some_and(|record| self.has_digest_of(&record))
+    }
+
     /// Whether the location needs a line, and has none.
     pub(crate) fn lacks(&self, destination: &Destination) -> bool {
-        !self.has(destination) && !self.exempts(destination)
+        !self.covers(destination) && !self.exempts(destination)
     }
 
     /// The problem of a location that the list [lacks](Self::lacks), for a check.

@@ -209,11 +209,7 @@ impl Reached {
         match earlier_records(key_file, list) {
             Ok(records) => {
                 for record in records.iter().filter(|record| is_new_miss(record)) {
-                    unexamined.push(message!(
-                        "a line of {} was deleted from {name}, and its state was not examined",
-                        modules_of(list, record),
-                        help = "if that state still exists, delete it, or restore its module and rekey it"
-                    ));
+                    unexamined.push(self.describe_deleted(list, record));
                 }
             }
             // A clone that was made with `--filter` lacks the earlier versions.
@@ -269,14 +265,10 @@ impl Reached {
             );
         }
 
-        let is_of_any_cluster = |state: &ReachedState| {
-            let earlier = list.any_cluster(&state.location);
-            state.exists && earlier.is_some_and(|earlier| earlier.digest == record.digest)
-        };
-        if self.states.iter().any(is_of_any_cluster) {
+        if self.is_for_any_cluster(list, record) {
             return message!(
                 "{name} has a line that does not say which Kubernetes cluster has its state",
-                help = "rekey the state in each cluster; to be asked no more, delete the line, and run `{}` with each cluster's kubeconfig",
+                help = "rekey the state in each cluster; for later retirements, delete the line, and run `{}` with each cluster's kubeconfig",
                 command!("init")
             );
         }
@@ -292,6 +284,31 @@ impl Reached {
         problem
             .help(how_to_locate(&self.scanned, list, record))
             .help(DELETE_UNUSED)
+    }
+
+    fn describe_deleted(&self, list: &StateList, record: &Record) -> Message {
+        let name = modules_of(list, record);
+        let path = shown(&list.path);
+        if self.is_for_any_cluster(list, record) {
+            return message!(
+                "a line of {name} was deleted from {path}, and did not say which Kubernetes cluster has its state",
+                help = "check that the list now has a line for each cluster"
+            );
+        }
+
+        message!(
+            "a line of {name} was deleted from {path}, and its state was not examined",
+            help = "if that state still exists, delete it, or restore its module and rekey it"
+        )
+    }
+
+    /// Whether the line stands for an examined state, but also for those of other clusters.
+    fn is_for_any_cluster(&self, list: &StateList, record: &Record) -> bool {
+        self.states
+            .iter()
+            .filter(|state| state.exists)
+            .filter_map(|state| list.any_cluster(&state.location))
+            .any(|earlier| earlier.digest == record.digest)
     }
 
     /// Describes where the key file may have states that need no line.

@@ -105,7 +105,7 @@ impl Retirement<'_> {
 
     /// Whether the key file's list of states has a location.
     fn is_in_list(&self, location: &Location) -> bool {
-        let has_location = |list: &StateList| list.has(&location.destination());
+        let has_location = |list: &StateList| list.covers(&location.destination());
         self.list.as_ref().is_some_and(has_location)
     }
 
