@@ -10,8 +10,21 @@ from measure import Command
 from report import spread
 
 # Each language's option of `keyhost new`, and the source file that has the component's version.
-SOURCES = {"Go": ("go", "main.go"), "Python": ("python", "src/app.py")}
+SOURCES = {
+    "Go": ("go", "main.go"),
+    "JavaScript": ("javascript", "src/app.js"),
+    "Python": ("python", "src/app.py"),
+}
+
+# A project uses the tools that `make guests` has installed, instead of downloading its own.
+TOOLCHAIN = REPOSITORY / "guest-providers/pbkdf2-javascript"
 VENV = REPOSITORY / "guest-providers/pbkdf2-python/.venv"
+INSTALLED_TOOLS = [
+    f"TOOLCHAIN={TOOLCHAIN}",
+    f"--old-file={TOOLCHAIN}/node_modules/.installed",
+    f"VENV={VENV}",
+    f"--old-file={VENV}/.installed",
+]
 
 
 def after_edit(context: Context, file: Path, project: Path) -> Command:
@@ -26,8 +39,7 @@ def after_edit(context: Context, file: Path, project: Path) -> Command:
         else:
             file.write_text(original.replace('"0.1.0"', f'"0.1.{number}"'))
 
-    words = ["make", "test", f"VENV={VENV}", f"--old-file={VENV}/.installed"]
-    return Command(project, words, go_environment(context), prepare=edit)
+    return Command(project, ["make", "test", *INSTALLED_TOOLS], go_environment(context), prepare=edit)
 
 
 def suite(component: Path) -> Command:
@@ -58,7 +70,7 @@ def measure(context: Context) -> None:
     rust = rust_provider.build(context, "edited-rust", "key-service")
     groups = [{"Rust, only `keyhost compliance`": suite(rust)}]
     # A debug build needs a minute to compile a Python component.
-    groups += [commands_for(context, language) for language in (["Go"] if context.smoke else SOURCES)]
+    groups += [commands_for(context, language) for language in (["Go", "JavaScript"] if context.smoke else SOURCES)]
 
     rows = []
     for commands in groups:

@@ -27,7 +27,7 @@ from measure import Command
 from report import machine, processor, with_sections
 
 PROGRAMS = ["keyhost", "keyhost-call"]
-TOOLS = ["age", "age-keygen", "argon2", "bao", "go", "openssl", "ssh-keygen", "terragrunt", "tofu"]
+TOOLS = ["age", "age-keygen", "argon2", "bao", "go", "node", "openssl", "ssh-keygen", "terragrunt", "tofu"]
 SECTIONS = [
     "overhead",
     "plans",
