@@ -106,6 +106,7 @@ fn each_module_of_the_compliance_crate_uses_only_those_before_it() {
         "generator",
         "memo",
         "context",
+        "twin",
         "recording",
         "second_value",
         "check",
