@@ -23,8 +23,11 @@ pub(super) fn search(checkout: &Checkout) -> Vec<Finding> {
     for (_, loaded) in checkout.configs() {
         match loaded {
             Ok(config) => {
-                findings.extend(of_config(config));
-                findings.extend(of_unstaged_key_file(checkout, config));
+                // The key file's own finding would only say that it is missing.
+                match of_unstaged_key_file(checkout, config) {
+                    Some(finding) => findings.push(finding),
+                    None => findings.extend(of_config(config)),
+                }
             }
             Err(error) => findings.push(invalid("configuration", error)),
         }
@@ -68,9 +71,10 @@ pub(crate) fn of_config(config: &Config) -> Vec<Finding> {
             .filter_map(|component| of_pin(config, component)),
     );
 
-    // A variable may select the key file, and an environment need not have one yet.
+    // A variable may select the key file, and an environment need not have one yet. Its list shows
+    // that it once had.
     let key_file = for_reading_blocks(config).teams().key_file_of_states();
-    if let Some(path) = key_file.filter(|path| path.exists()) {
+    if let Some(path) = key_file.filter(|path| path.exists() || StateList::path_of(path).exists()) {
         let parsed = KeyFile::read(&keyhost_config::lookup::relative(&path));
         findings.extend(parsed.err().map(|error| invalid("team", &error.into())));
         findings.extend(of_key_file(&path, StateList::require(&path).map(drop)));
