@@ -49,7 +49,7 @@ use serde::{Serialize, Serializer};
 
 use super::agent::Session;
 use super::encryption::Access;
-use super::findings::{self, CheckingCommand, Finding, Kind};
+use super::findings::{self, CheckingCommand, Detail, Finding, Kind};
 use super::request::direct_read::DirectRead;
 use super::rules::key_check::proof::Proof;
 use super::rules::key_check::review::review_inputs;
@@ -110,9 +110,6 @@ pub struct StatusDetails {
     pub unrecorded_versions: Vec<String>,
     /// The key providers shown as "master key not compared": their block may name another one.
     pub uncompared_keys: Vec<String>,
-    /// How many entries at the end of [`Status::problems`] are caused by fallback settings or by the module's
-    /// own `encryption` block, which `rekey` does not fix.
-    pub fallback_problems: usize,
     /// Whether the configuration has a team key, even if the state does not.
     pub has_configured_team: bool,
     /// The advice that replaces a `rekey`, which would fail or could give the state another
@@ -120,9 +117,9 @@ pub struct StatusDetails {
     pub instead_of_rekey: Option<Advice>,
     /// In a successful recovery drill, the problem of a state without the current generation.
     pub outdated_generation: Option<Message>,
-    /// The findings about what surrounds the state, such as its guard, backups and list. They are
-    /// not among [`Status::problems`].
-    pub(crate) surroundings: Vec<Finding>,
+    /// [`Status::problems`] has the messages of those about the state and its key. The others are
+    /// about what surrounds it, such as its guard, backups and list.
+    findings: Vec<Finding>,
 }
 
 fn as_texts<S: Serializer>(
@@ -223,7 +220,7 @@ impl Module<'_> {
             found.extend(backups::outdated(self, unit, providers)?);
         }
 
-        status.details.surroundings = found;
+        status.details.findings.extend(found);
         Ok(())
     }
 
@@ -238,9 +235,8 @@ impl Module<'_> {
         if let Some(problem) = own_block::problem(self.runner.agent(), unit) {
             problems.push(problem);
         }
-        status.details.fallback_problems = problems.len();
         status.details.has_configured_team = self.runner.agent().session(&unit.loaded).has_team();
-        status.problems.extend(problems);
+        status.add_problems(Kind::Forgeable, problems);
     }
 
     /// Sets [`StatusDetails::instead_of_rekey`], and adds a problem if `TF_ENCRYPTION` overrides the key.
@@ -269,7 +265,7 @@ impl Module<'_> {
             && !self.runner.encryption.is_drill
             && let Err(error) = providers.check_overridden_method()
         {
-            status.problems.push(error.explain().summary().into());
+            status.add_problems(Kind::OutdatedState, [error.explain().summary().into()]);
             status.details.instead_of_rekey = Some(overridden::UNSET.into());
             return;
         }
@@ -298,7 +294,7 @@ impl Module<'_> {
             && !providers.has_recovery_identity()
             && let Err(error) = providers.require_own_access(address)
         {
-            status.problems.push(error.explain());
+            status.add_problems(Kind::OutdatedState, [error.explain()]);
             // A rekey fails on the same check.
             status.details.instead_of_rekey.get_or_insert_with(|| {
                 "give each configuration its own access to the key file; see the problem that is listed for each state".into()
@@ -309,7 +305,8 @@ impl Module<'_> {
         if let Some(team) = &mut status.team {
             let loaded = providers.teams().load(address)?;
             team.member_versions = member_versions(&loaded, providers, &self.runner.key_versions);
-            status.problems.extend(team.outdated_entries());
+            let outdated = Vec::from_iter(team.outdated_entries());
+            status.add_problems(Kind::MemberVersion, outdated);
         }
 
         // A drill must work with nothing but the recovery key, so the key file need not load.
@@ -342,7 +339,7 @@ impl Module<'_> {
         status.add_key_versions(session.providers(), &read.stored);
         if self.runner.encryption.is_drill {
             if !status.encrypted {
-                status.problems.push("it has no recovery key".into());
+                status.add_problems(Kind::OutdatedState, ["it has no recovery key".into()]);
             }
             return Ok(status);
         }
@@ -354,19 +351,19 @@ impl Module<'_> {
             (false, true) => Some("anyone with access to the backend can read it"),
             _ => None,
         };
-        status.problems.extend(problem.map(Message::new));
+        status.add_problems(Kind::OutdatedState, problem.map(Message::new));
 
         if status.method.is_some()
             && let Some(problem) = added_fields::problem(self, workspace)?
         {
-            status.problems.push(problem.explain());
+            status.add_problems(Kind::OutdatedState, [problem.explain()]);
         }
 
         if let Some((method, is_primary)) = &read.method
             && !is_primary
         {
             let problem = format!("only the fallback {method} decrypts it");
-            status.problems.push(problem.into());
+            status.add_problems(Kind::OutdatedState, [problem.into()]);
         }
 
         // A list of recipients shows how the readers differ even if this user cannot decrypt.
@@ -396,7 +393,7 @@ impl Module<'_> {
         status: &mut Status,
     ) -> Result<()> {
         let drift = Drift::of(providers, address, stored)?;
-        status.problems.extend(drift.describe());
+        status.add_problems(Kind::OutdatedState, drift.describe());
         status.changes_access = drift.changes_access();
 
         for block in providers.config().providers_behind(address) {
@@ -411,13 +408,13 @@ impl Module<'_> {
                 "a configured key cannot read it; replace or remove that key",
                 cause = reason
             );
-            status.problems.push(problem.explain());
+            status.add_problems(Kind::OutdatedState, [problem.explain()]);
         }
 
         if let Some(team) = providers.teams().team_behind(address) {
             let team = providers.teams().load(&team)?;
             status.add_team(&team);
-            status.problems.extend(team.outdated_members(providers)?);
+            status.add_problems(Kind::OutdatedState, team.outdated_members(providers)?);
         }
         Ok(())
     }
@@ -500,45 +497,44 @@ impl Status {
     pub fn findings(&self) -> Vec<Finding> {
         let entries = self.team.iter().flat_map(|team| &team.member_versions);
 
-        let mut findings = Vec::new();
-        for (kind, problem) in self.problems_by_kind() {
-            findings.push(Finding::new(kind, "state", problem.clone()));
-        }
+        let mut findings = self.details.findings.clone();
         for entry in entries.filter(|entry| entry.has_failed) {
             let reason = Message::new(entry.unchecked.as_deref().unwrap_or_default());
             findings.push(Finding::new(Kind::MemberVersion, &entry.subject(), reason));
         }
-        findings.extend(self.details.surroundings.iter().cloned());
         findings
     }
 
-    /// The [`Status::problems`] that fail a command.
+    /// Whether reading the state has led to a finding of this kind.
+    #[doc(hidden)]
+    pub fn has_finding(&self, kind: Kind) -> bool {
+        self.details
+            .findings
+            .iter()
+            .any(|finding| finding.kind == kind)
+    }
+
+    /// The messages of the findings that fail a command.
     pub(crate) fn problems_failing(
         &self,
         check: CheckingCommand,
     ) -> impl Iterator<Item = &Message> {
-        self.problems_by_kind()
-            .filter(move |(kind, _)| kind.fails(check))
-            .map(|(_, problem)| problem)
+        self.details
+            .findings
+            .iter()
+            .filter_map(move |finding| match &finding.detail {
+                Detail::Message(message) if finding.kind.fails(check) => Some(message),
+                _ => None,
+            })
     }
 
-    fn problems_by_kind(&self) -> impl Iterator<Item = (Kind, &Message)> {
-        let entries = Vec::from_iter(self.team.iter().flat_map(TeamStatus::outdated_entries));
-        let first_fallback = self.problems.len() - self.details.fallback_problems;
-
-        self.problems
-            .iter()
-            .enumerate()
-            .map(move |(position, problem)| {
-                let kind = if position >= first_fallback {
-                    Kind::Forgeable
-                } else if entries.contains(problem) {
-                    Kind::MemberVersion
-                } else {
-                    Kind::OutdatedState
-                };
-                (kind, problem)
-            })
+    fn add_problems(&mut self, kind: Kind, problems: impl IntoIterator<Item = Message>) {
+        for problem in problems {
+            self.problems.push(problem.clone());
+            self.details
+                .findings
+                .push(Finding::new(kind, "state", problem));
+        }
     }
 
     fn before_comparison(read: &Reading, location: String) -> Self {
@@ -547,17 +543,18 @@ impl Status {
             .keys()
             .filter(|key| ![RECOVERY_KEY, LOCATION_KEY].contains(&key.as_str()))
             .filter(|key| !block_digest::is_entry(key));
-        Self {
+        let mut status = Self {
             exists: true,
             encrypted: read.method.is_some() || read.failure.is_some(),
             method: read.method.clone().map(|(method, _)| method),
             providers: providers.map(|key| sanitize(key)).collect(),
             readers: Readers::of(&read.stored),
-            problems: Vec::from_iter(read.failure.clone()),
             location,
             has_other_key: matches!(read.method, Some((_, is_primary)) if !is_primary),
             ..Self::default()
-        }
+        };
+        status.add_problems(Kind::OutdatedState, read.failure.clone());
+        status
     }
 
     fn is_undecryptable(&self) -> bool {
@@ -638,8 +635,7 @@ pub fn is_retired(status: &Status) -> bool {
 
 /// Whether some of `problems` are the state's own, not its key file's or fallback settings'.
 pub fn needs_rekey(status: &Status) -> bool {
-    let mut problems = status.problems_by_kind();
-    problems.any(|(kind, _)| kind == Kind::OutdatedState)
+    status.has_finding(Kind::OutdatedState)
 }
 
 /// Whether `problems` says only that this user cannot decrypt the state. A cancelled prompt or

@@ -91,9 +91,10 @@ impl Summary {
                     .or_insert_with(|| advice.clone());
             }
         }
-        if status.details.fallback_problems > 0 && !status.details.has_configured_team {
+        let is_forgeable = status.has_finding(Kind::Forgeable);
+        if is_forgeable && !status.details.has_configured_team {
             self.has_stale_block = true;
-        } else if status.details.fallback_problems > 0 {
+        } else if is_forgeable {
             let retire = advice.command(&command!("team retire"));
             self.with_forgeable_fallback.insert(retire, advice.clone());
         }
