@@ -181,6 +181,7 @@ seed("duration", "18446744073709551615ms")
 seed("git_remote", "https://job:a%2Fb@git.example:8443/team/a@b.git")
 seed("git_remote", "ssh://git@[::1]:22/team.git")
 seed("git_remote", "remote.origin.url\na\0remote.origin.proxy\n\0http.sslverify\0url.a.insteadof\nb\nc\0")
+seed("passphrase_check", '{"version":1,"provider":"a","metadata":{"a":{"iterations":1}},"hash":"0a1b"}')
 seed("storage_entry", "value")
 # Message 1 of protocol 6's DynamicValue: MessagePack.
 seed("terraform_message", b"\x0a\x13\x85\xa1a\xa1x\xa1b\x01\xa1c\xc3\xa1d\x91\xa1y\xa1e\x80")

@@ -199,7 +199,9 @@ By default, everyone shares one passphrase. To let each person decrypt with
 their own SSH key, run `keyhost team init` instead.
 
 If keyhost is set up already, `init` keeps the key. It guards each new module in
-and below this directory, and adds new locations to a team key's list of states.")]
+and below this directory, and adds new locations to a team key's list of states.
+If one passphrase decrypts all the states, it also adds keyhost.check, with
+which keyhost refuses any other passphrase for a new state.")]
 pub(crate) struct Init {
     /// Print the settings that make tofu ask keyhost for keys, and write no files: hcl is a
     /// terraform block, env the value of TF_ENCRYPTION, guard the file keyhost_override.tf

@@ -10,6 +10,7 @@ use keyhost_config::syntax::Syntax;
 use keyhost_config::target::TargetName;
 use keyhost_config::{Config, Context};
 use keyhost_keys::key_provider::KeyProviders;
+use keyhost_keys::key_provider::passphrase_check::Check;
 use keyhost_keys::method::read_external_answer;
 use keyhost_keys::state::StateEncryption;
 use keyhost_keys::state::inspection::Inspection;
@@ -51,6 +52,13 @@ pub fn team_file(data: &[u8]) {
 /// Parses the input as a `.sops.yaml` with the members of a team.
 pub fn sops_file(data: &[u8]) {
     assert!(!tofu::describe_sops_file(data).contains(['\u{1b}', '\u{202e}']));
+}
+
+/// Parses the input as a `keyhost.check`.
+pub fn passphrase_check(data: &[u8]) {
+    if let Some(check) = Check::parse(data) {
+        assert!(Check::parse(check.to_text().as_bytes()).is_some());
+    }
 }
 
 /// A team key's list of states.

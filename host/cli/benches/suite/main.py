@@ -8,6 +8,7 @@ import tempfile
 import time
 from pathlib import Path
 
+import applies
 import chart
 import edits
 import go_provider
@@ -31,6 +32,7 @@ TOOLS = ["age", "age-keygen", "argon2", "bao", "go", "node", "openssl", "ssh-key
 SECTIONS = [
     "overhead",
     "plans",
+    "applies",
     "components",
     "edits",
     "many states",
@@ -119,6 +121,8 @@ def run(context: Context, names: list[str], guests: Path, peers: Path) -> dict[s
                 overhead.measure(context, ways)
             case "plans":
                 compare_plans(context, ways)
+            case "applies":
+                applies.measure(context, ways)
             case "components":
                 compare_components(context, guests)
             case "edits":

@@ -1,11 +1,12 @@
 //! `keyhost init`: sets up encryption for a directory, and prints the next steps.
 //!
-//! It writes a `keyhost.hcl`, a passphrase file if that needs one, and the [`guard`] files, which
+//! It writes a `keyhost.hcl`, a passphrase file if that needs one, its [`check`], and the [`guard`] files, which
 //! make `tofu` fail when it runs without keyhost. `--print` only prints settings for `tofu`.
 //!
 //! A new key would not decrypt existing states, so `init` must not replace a key by accident. It writes one
 //! only in the last [`Case`], and refuses even then if the directory seems to have had a key.
 
+mod check;
 pub(super) mod gitignore;
 pub(super) mod guard;
 pub(super) mod lists;
@@ -256,6 +257,7 @@ fn keep_config(global: &Global, command: &Init, config: &Path) -> Result<String>
         let file = files::shown(file);
         report += &format!("{file} is missing; get a copy from someone who has it\n");
     }
+    report += &check::add_to_existing(global, config, chooses_key(command))?;
     Ok(report)
 }
 

@@ -11,8 +11,8 @@
 //!
 //! A command may fail only where the model expects a refusal, and must then state the expected
 //! cause. [`age`] varies the layout of the repository, [`team`] adds checkouts, team keys and
-//! further invariants, [`listed`] has locations that no search can find, and [`sources`] covers remote
-//! states and committed blocks.
+//! further invariants, [`listed`] has locations that no search can find, [`jobs`] has CI jobs with
+//! outdated checkouts and passphrases, and [`sources`] covers remote states and committed blocks.
 //!
 //! [`rewrite`] has no seeds. It injects faults into `rekey` and into the conversion to a team key.
 //!
@@ -33,6 +33,7 @@ mod failure;
 mod files;
 mod generate;
 mod identities;
+mod jobs;
 mod listed;
 mod model;
 mod plan;
@@ -47,6 +48,7 @@ mod transcript;
 mod world;
 
 use crate::age::{AGE, BACKENDS};
+use crate::jobs::JOBS;
 use crate::listed::LISTED;
 use crate::rules::Rule;
 use crate::sources::SOURCES;
@@ -60,6 +62,7 @@ fn the_generated_sequences_need_each_rule() {
     BACKENDS.assert_reaches(&[OwnMethods, OnlyRekey, SureOfKey]);
     TEAM.assert_reaches(&[OwnMethods]);
     BRANCHES.assert_reaches(&[OnlyRekey, CurrentCheckout]);
+    JOBS.assert_reaches(&[SureOfKey, CurrentCheckout]);
     SOURCES.assert_reaches(&[OwnMethods]);
 }
 
@@ -91,6 +94,24 @@ fn generated_branch_sequences_satisfy_the_invariants() {
 #[ignore = "takes hours: `make sequences`"]
 fn generated_listed_sequences_satisfy_the_invariants() {
     LISTED.run_generated();
+}
+
+#[test]
+#[ignore = "takes hours: `make sequences`"]
+fn generated_job_sequences_satisfy_the_invariants() {
+    JOBS.run_generated();
+}
+
+#[test]
+#[ignore = "runs a model: `make test-all`"]
+fn a_job_gives_a_new_state_only_the_present_key() {
+    JOBS.run_fixed(&[
+        (32, jobs::REUSED_RUNNER),
+        (32, jobs::OTHER_NAME),
+        (32, jobs::REVERTED),
+        (6, jobs::OLD_PASSPHRASE),
+        (6, jobs::OLD_CHECK),
+    ]);
 }
 
 #[test]

@@ -21,8 +21,8 @@ pub(crate) enum Rule {
     OnlyRekey,
     /// A state gets a key only if keyhost is sure of it, so no write goes on with a warning.
     SureOfKey,
-    /// A checkout that lacks a removal, or another change of the default branch's key, does not write,
-    /// even if it has not fetched that branch.
+    /// A checkout that lacks a removal, or another change of the default branch's key, does not write.
+    /// If it has not fetched that branch, it may only keep the key that a state has already.
     CurrentCheckout,
 }
 

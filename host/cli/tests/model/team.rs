@@ -62,7 +62,8 @@ const QUICK_TEAM: Suite<Case, Stage, Action> = Suite {
 };
 
 /// The same steps, for a checkout that lags behind the remote's default branch. No other suite of
-/// team keys has such a branch. The outcomes are the same whether or not the checkouts fetch it.
+/// team keys has such a branch. A checkout that has not fetched it may still write a state that
+/// has its generation.
 pub(crate) const BRANCHES: Suite<Case, Stage, Action> = Suite {
     name: "branch",
     cases: || generate::case_with_default_branch().boxed(),

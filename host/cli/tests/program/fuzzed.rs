@@ -36,6 +36,7 @@ const TARGETS: [(&str, Target); 31] = [
     ("metadata", fuzz::metadata),
     ("module_file", fuzz::module_file),
     ("oci", fuzz::oci),
+    ("passphrase_check", fuzz::passphrase_check),
     ("process_arguments", fuzz::process_arguments),
     ("service_entry", fuzz::service_entry),
     ("sops_file", fuzz::sops_file),

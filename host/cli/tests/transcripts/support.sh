@@ -73,8 +73,9 @@ cheapen() {
     sed -E ${1:+-i "$1"} -e '/key_provider "pbkdf2"/{s/\{ (.*) \}$/{\n\1\n}/; s/\{/{\nhash_function = "sha256"\niterations = 200000/}'
 }
 
-# quick_init [ARGUMENT...]: runs `keyhost init`, and selects the cheapest PBKDF2.
-quick_init() { keyhost init "$@" >/dev/null && cheapen keyhost.hcl; }
+# quick_init [ARGUMENT...]: runs `keyhost init`, and selects the cheapest PBKDF2. The check of the
+# passphrase would keep the full cost, so it is deleted.
+quick_init() { keyhost init "$@" >/dev/null && cheapen keyhost.hcl && rm -f keyhost.check; }
 
 # use_random_provider: makes the real hashicorp/random the only provider that `tofu init` can install.
 use_random_provider() {

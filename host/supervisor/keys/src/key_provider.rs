@@ -14,12 +14,15 @@
 
 pub mod new_passphrase;
 pub mod odd_passphrase;
+pub mod passphrase_check;
 pub mod trial;
 
+mod passphrase_source;
 mod registry;
 mod selection_advice;
 mod supplier;
 mod team_checks;
+mod written_with;
 
 use std::collections::BTreeSet;
 use std::ops::Deref;
@@ -55,6 +58,10 @@ pub struct KeyProviders<'a> {
     recovery_identity: Option<RecoveryIdentity>,
     /// For each provider, the result of [`odd_passphrase`]'s check.
     odd_passphrases: Memo<Address, Option<Message>>,
+    /// For each provider, the result of its test against the [`passphrase_check`].
+    unmatched_passphrases: Memo<Address, Option<Message>>,
+    /// The providers whose check has been updated for a new passphrase.
+    updated_checks: Memo<Address, ()>,
     /// The names of the passphrases that the user has typed again.
     repeated_passphrases: Mutex<BTreeSet<String>>,
 }
@@ -74,6 +81,8 @@ impl<'a> KeyProviders<'a> {
             agent: None,
             recovery_identity: None,
             odd_passphrases: Memo::default(),
+            unmatched_passphrases: Memo::default(),
+            updated_checks: Memo::default(),
             repeated_passphrases: Mutex::default(),
         }
     }

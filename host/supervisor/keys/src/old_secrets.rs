@@ -66,14 +66,22 @@ impl OldSecrets {
             .ok_or_else(|| self.unused(providers, target))
     }
 
-    /// Call this before data that needed an old value is written.
+    /// Call this before data that needed an old value is written. It also moves the
+    /// [check](crate::key_provider::passphrase_check) to the new values, before any state has them, so
+    /// that an interrupted change leaves no check that accepts the old ones.
     ///
     /// # Errors
-    /// If the user does not confirm the new values.
+    /// If the user does not confirm the new values, or the check cannot be written.
     pub fn confirm(&self, providers: &KeyProviders<'_>, target: &TargetName) -> Result<()> {
-        self.by_variable(providers, target)?
-            .iter()
-            .try_for_each(|(name, _)| providers.confirm_changed_passphrase(name))
+        for (name, _) in self.by_variable(providers, target)? {
+            providers.confirm_changed_passphrase(name)?;
+        }
+
+        // Each user moves their own store, whereas the check is the team's.
+        if *target == TargetName::Storage {
+            return Ok(());
+        }
+        providers.update_passphrase_check()
     }
 
     /// A value without a name belongs to the only secret variable of the target's key. It is never

@@ -13,6 +13,7 @@ use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
 use keyhost_config::target::{NamedMethod, Target, TargetName};
+use keyhost_git::default_branch::Ask;
 use keyhost_providers::metadata::{LOCATION_KEY, StoredMetadata};
 use keyhost_providers::output::{DecryptionKey, Output};
 use keyhost_secrets::secret::Secret;
@@ -141,7 +142,7 @@ impl<'a> StateEncryption<'a> {
     /// Encrypts a state or plan with a new key.
     pub fn seal(&self, plaintext: Secret, kind: Kind) -> Result<Sealed> {
         let new_key = self.checked_key()?;
-        self.refuse_odd_passphrase()?;
+        self.refuse_doubtful_passphrase()?;
         self.seal_with_key(plaintext, kind, new_key, Source::default())
     }
 
@@ -159,7 +160,7 @@ impl<'a> StateEncryption<'a> {
 
         let new_key = new_key?;
         if opened.by_fallback || self.providers.has_recovery_identity() {
-            self.refuse_odd_passphrase()?;
+            self.refuse_doubtful_passphrase()?;
         }
 
         Ok(Rotated {
@@ -319,10 +320,15 @@ impl<'a> StateEncryption<'a> {
 
     /// Call this unless the data has the primary method's key already. The store is exempt, because
     /// its tokens can be replaced, and it may share the passphrase of existing states.
-    fn refuse_odd_passphrase(&self) -> Result<()> {
+    fn refuse_doubtful_passphrase(&self) -> Result<()> {
         match self.target.methods[0].method.key_provider() {
             Some(address) if self.target.name != TargetName::Storage => {
-                self.providers.refuse_odd_passphrase(address)
+                self.providers.refuse_odd_passphrase(address)?;
+                // The check is still that of the old passphrase.
+                if self.old.is_some() {
+                    return Ok(());
+                }
+                self.providers.refuse_unmatched_passphrase(address)
             }
             _ => Ok(()),
         }
@@ -331,11 +337,14 @@ impl<'a> StateEncryption<'a> {
     /// The key for one file of an embedder or the store. They have no module, so only those rules
     /// apply that concern the configuration itself.
     fn checked_key(&self) -> Result<NewKey> {
+        // The store is this user's own, so no other branch decides who can read it.
+        let mut ask = Ask::Clone;
         if self.target.name != TargetName::Storage {
             self.providers.check_overridden_method()?;
+            ask = Ask::Server;
         }
         if let Some(provider) = self.target.methods[0].method.key_provider()
-            && let Some(refusal) = self.providers.teams().outdated_key_file(provider)
+            && let Some(refusal) = self.providers.teams().outdated_key_file(provider, ask)
         {
             return Err(failure(refusal));
         }

@@ -55,7 +55,8 @@ pub use state_resolution::environment::{is_automated, set_leased};
 pub use state_resolution::passed_over::advice_before_rekey;
 pub use state_resolution::program;
 pub use status::{
-    Status, StatusDetails, TeamStatus, is_only_undecryptable, is_retired, needs_rekey,
+    Status, StatusDetails, TeamStatus, all_states_have_key_of, is_only_undecryptable, is_retired,
+    needs_rekey,
 };
 
 /// Finds and loads the configuration of a state, for a command that has no agent.

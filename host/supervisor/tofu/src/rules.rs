@@ -13,7 +13,7 @@
 //! | 1. A module uses only its own methods | [`keyhost_keys::decision`] | [`own_methods`], [`plaintext`], [`committed_blocks`], [`unprotected`], [`direct_outputs`] |
 //! | 2. Only `rekey` changes who can read a state | [`readers`] | The same, with [`module_block`] |
 //! | 3. A state gets a key only if it is surely right | [`key_check`] | The same, with [`destination`], [`plan_location`] and [`unprotected`] |
-//! | 4. A checkout that lacks a removal does not write | [`keyhost_team::branch`] | [`key_check`], [`branches`] |
+//! | 4. A checkout that lacks a removal does not write | [`keyhost_team::branch`] | [`key_check`], [`branches`], [`confirmation`] |
 //! | 5. A team key lists its states | [`super::state_resolution::state_list`] | [`listed_states`] |
 //! | 6. A check that could not check fails | [`super::findings`] | `status`, `doctor`, `rekey` and `team retire` |
 //! | 7. keyhost stops before a loss | [`losses`] | The same, with [`only_copy`] and [`uncommitted`] |
@@ -26,6 +26,7 @@ pub(super) mod write;
 
 mod branches;
 mod committed_blocks;
+mod confirmation;
 mod destination;
 mod direct_outputs;
 mod key_request;
@@ -124,6 +125,10 @@ const CHECKS: &[(Rule, Moment, Check)] = &[
 /// Applies the rules to a write.
 pub(crate) fn admit<'a>(write: &Write<'a>) -> Result<Permit<'a>> {
     check(write)?;
+    if let Destination::Tofu(request) = write.destination {
+        confirmation::note_read(request);
+    }
+
     #[expect(clippy::disallowed_methods, reason = "this is the gate")]
     Ok(Permit::grant(write.providers))
 }

@@ -19,6 +19,7 @@
 pub(super) mod own_block;
 
 mod added_fields;
+mod agreement;
 mod backups;
 mod unretired;
 
@@ -60,6 +61,8 @@ use super::state_resolution::backend::describe_truncated;
 use super::state_resolution::neighbour;
 use super::state_resolution::passed_over::PassedOver;
 use super::state_resolution::resolver::Unit;
+
+pub use agreement::all_states_have_key_of;
 
 /// The encryption of one state.
 #[derive(Clone, Debug, Default, Serialize)]

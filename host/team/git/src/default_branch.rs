@@ -1,12 +1,12 @@
 //! Reads files from the remote's default branch.
 //!
-//! The *main remote* is `origin`, or else the only one. Its default branch is `origin/HEAD`. Only
-//! `git clone` is sure to record that, so without it, `main` and `master` both count. If the clone has
-//! none of the three, as in most CI jobs, the branch can be [fetched](super::fetched). A clone that
-//! has one contacts no server.
+//! The *main remote* is `origin`, or else the only one, and its default branch is the server's `HEAD`.
+//! The clone's copy of that branch may be old, missing or another branch, so a caller that must be sure
+//! [asks](Ask) the server. The copy serves the other callers, and stands in if the server cannot be reached.
 //!
-//! Other branches with those names are [secondary](Standing::Secondary). `upstream/main` may be the
-//! team's real branch, but also a template that the repository once started from.
+//! That copy is `origin/HEAD`. Only `git clone` is sure to record that name, so without it, `main` and
+//! `master` both count. Any other branch with one of the three names is [secondary](Standing::Secondary):
+//! `upstream/main` may be the team's real branch, but also a template that the repository once started from.
 //!
 //! Every write waits for these queries, so they start few processes, and run no filter, which could
 //! be slow or prompt. A file's bytes may therefore be git-crypt's ciphertext.
@@ -21,13 +21,13 @@ use keyhost_config::lookup::relative;
 use keyhost_secrets::message::{Message, message, shell_word};
 use keyhost_secrets::shown_text::{self, sanitize};
 
-use super::fetched::Snapshot;
+use super::fetched::{Head, Snapshot};
 use super::remote::Settings;
 use super::{is_archive, is_shallow, object_ids, output, run, stdout, try_output, worktree};
 
 const ORIGIN: &str = "origin";
 const RECORDED: &str = "HEAD";
-const NAMES: [&str; 3] = [RECORDED, "main", "master"];
+pub(super) const NAMES: [&str; 3] = [RECORDED, "main", "master"];
 
 /// The mode that Git records for a symbolic link.
 const LINK: &str = "120000";
@@ -40,6 +40,15 @@ pub struct DefaultBranch {
     pub standing: Standing,
     source: Source,
     top: PathBuf,
+}
+
+/// Who is asked what the default branch has.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Ask {
+    /// Only the clone, which knows what was last fetched.
+    Clone,
+    /// The server, and the clone if that fails.
+    Server,
 }
 
 /// How sure it is that a branch is the team's default branch.
@@ -77,57 +86,105 @@ struct Tracked {
 impl DefaultBranch {
     /// The default branches of the worktree that has the absolute `path`, the main ones first, and an
     /// error for each that is unavailable. There are none outside a repository or without Git, as for
-    /// a source archive. `may_fetch` is asked before a server is contacted.
-    pub fn all(path: &Path, may_fetch: impl Fn() -> bool) -> Vec<Result<Self, Message>> {
+    /// a source archive.
+    ///
+    /// If neither the server nor the clone has a branch to show, `is_required` decides whether that is
+    /// an error.
+    pub fn all(
+        path: &Path,
+        ask: Ask,
+        is_required: impl Fn() -> bool,
+    ) -> Vec<Result<Self, Message>> {
         let Some(top) = worktree(path).filter(|top| !is_archive(top)) else {
             return Vec::new();
         };
-        Self::of_worktree(top, may_fetch).unwrap_or_else(|error| vec![Err(error)])
+        Self::of_worktree(top, ask, is_required).unwrap_or_else(|error| vec![Err(error)])
     }
 
     fn of_worktree(
         top: &Path,
-        may_fetch: impl Fn() -> bool,
+        ask: Ask,
+        is_required: impl Fn() -> bool,
     ) -> Result<Vec<Result<Self, Message>>, Message> {
         let Some(tracked) = Tracked::all(top)? else {
             return Ok(Vec::new());
         };
         let is_tracked = |remote: &str| tracked.iter().any(|branch| branch.remote == remote);
-        if is_tracked(ORIGIN) {
-            return Ok(Self::in_clone(top, &tracked, Some(ORIGIN)).collect());
-        }
 
-        let settings = Settings::of_clone(top)?;
+        // The usual write needs nothing from Git's settings, and so saves a process.
+        let settings = if ask == Ask::Clone && is_tracked(ORIGIN) {
+            Settings::default()
+        } else {
+            Settings::of_clone(top)?
+        };
         let remotes = settings.remotes();
         let main = match remotes[..] {
+            _ if is_tracked(ORIGIN) || remotes.contains(&ORIGIN) => Some(ORIGIN),
             [only] => Some(only),
-            _ => remotes.contains(&ORIGIN).then_some(ORIGIN),
+            _ => None,
         };
-        // Without a main remote, any of the others may be the team's.
-        let (mut missing, standing) = match main {
-            Some(main) => (vec![main], Standing::Main),
-            None if tracked.is_empty() => (remotes, Standing::Secondary),
-            None => (Vec::new(), Standing::Secondary),
-        };
-        missing.retain(|remote| !is_tracked(remote) && may_fetch());
 
-        let fetched = missing.into_iter().filter_map(|remote| {
-            let snapshot = Snapshot::of_head(top, remote, &settings).transpose()?;
-            Some(snapshot.map(|snapshot| Self {
-                name: sanitize(&format!("{remote}/{RECORDED}")),
-                standing,
-                source: Source::Server(snapshot),
-                top: top.to_owned(),
-            }))
-        });
-        Ok(fetched.chain(Self::in_clone(top, &tracked, main)).collect())
+        let mut branches = Vec::new();
+        let mut has_servers_branch = false;
+        for remote in remotes {
+            let standing = match main {
+                _ if ask == Ask::Clone => continue,
+                Some(main) if remote == main => Standing::Main,
+                // Without a main remote, any of the others may be the team's.
+                None if tracked.is_empty() && is_required() => Standing::Secondary,
+                _ => continue,
+            };
+
+            match Self::on_server(top, remote, &settings, &tracked, standing) {
+                Ok(Some(branch)) => {
+                    has_servers_branch = true;
+                    branches.push(Ok(branch));
+                }
+                Err(error) if !is_tracked(remote) && is_required() => branches.push(Err(error)),
+                Ok(None) | Err(_) => {}
+            }
+        }
+
+        for copy in Self::in_clone(top, &tracked, main.filter(|_| !has_servers_branch)) {
+            let is_repeated = |branch: &Self| branch.commit() == copy.commit();
+            if !branches.iter().flatten().any(is_repeated) {
+                branches.push(Ok(copy));
+            }
+        }
+        Ok(branches)
     }
 
-    fn in_clone(
+    /// The default branch as the server has it now. `None` if nobody has pushed yet.
+    fn on_server(
         top: &Path,
+        remote: &str,
+        settings: &Settings,
         tracked: &[Tracked],
-        main: Option<&str>,
-    ) -> impl Iterator<Item = Result<Self, Message>> {
+        standing: Standing,
+    ) -> Result<Option<Self>, Message> {
+        let Some(head) = Head::of(top, remote, settings)? else {
+            return Ok(None);
+        };
+
+        // A copy that is up to date saves the fetch, unless the clone lacks its history or its files.
+        let is_current = |copy: &&Tracked| copy.remote == remote && copy.commit == head.commit;
+        if let Some(copy) = tracked.iter().find(is_current)
+            && !settings.is_partial_clone()
+            && !is_shallow(top)
+        {
+            return Ok(Some(Self::copy(top, copy, standing)));
+        }
+
+        Ok(Some(Self {
+            name: sanitize(&format!("{remote}/{RECORDED}")),
+            standing,
+            source: Source::Server(head.snapshot()?),
+            top: top.to_owned(),
+        }))
+    }
+
+    /// The clone's copies, the main ones first. Without a `main` remote, all are secondary.
+    fn in_clone(top: &Path, tracked: &[Tracked], main: Option<&str>) -> Vec<Self> {
         let is_of_main = |branch: &Tracked| Some(&*branch.remote) == main;
         let is_recorded = tracked
             .iter()
@@ -141,22 +198,26 @@ impl DefaultBranch {
             }
         };
 
-        let mut sorted = Vec::from_iter(tracked);
-        sorted.sort_by_key(|branch| standing(branch));
-        let mut commits = Vec::new();
-        let mut branches = Vec::new();
-        for branch in sorted {
-            if !commits.contains(&&branch.commit) {
-                commits.push(&branch.commit);
-                branches.push(Self {
-                    name: sanitize(&format!("{}/{}", branch.remote, branch.name)),
-                    standing: standing(branch),
-                    source: Source::Clone(branch.commit.clone()),
-                    top: top.to_owned(),
-                });
-            }
+        let copy = |branch| Self::copy(top, branch, standing(branch));
+        let mut copies = Vec::from_iter(tracked.iter().map(copy));
+        copies.sort_by_key(|copy| copy.standing);
+        copies
+    }
+
+    fn copy(top: &Path, tracked: &Tracked, standing: Standing) -> Self {
+        Self {
+            name: sanitize(&format!("{}/{}", tracked.remote, tracked.name)),
+            standing,
+            source: Source::Clone(tracked.commit.clone()),
+            top: top.to_owned(),
         }
-        branches.into_iter().map(Ok)
+    }
+
+    fn commit(&self) -> &str {
+        match &self.source {
+            Source::Clone(commit) => commit,
+            Source::Server(snapshot) => &snapshot.commit,
+        }
     }
 
     /// The top of the worktree.
@@ -329,8 +390,7 @@ impl DefaultBranch {
         match &self.source {
             Source::Clone(_) => String::new(),
             Source::Server(snapshot) => {
-                let remote = shell_word(&sanitize(snapshot.remote_name()));
-                format!("git fetch{option} {remote} HEAD && ")
+                format!("git fetch{option} {} && ", snapshot.fetch_arguments())
             }
         }
     }

@@ -1,47 +1,67 @@
-//! The remote's default branch, for a clone that lacks it.
+//! The default branch as the server has it.
 //!
 //! The repository may be large, so each step fetches only what it needs:
 //!
-//! 1. The branch's last commit and its directories, but no file.
-//! 2. A file, if the clone lacks that version.
-//! 3. The branch's [history](Unmerged), if a file differs in a way that either side may have caused.
+//! 1. The branch's [name and last commit](Head). That suffices if the clone has the commit.
+//! 2. A [`Snapshot`] with that commit's directories, but no file.
+//! 3. A file, if the clone lacks that version.
+//! 4. The branch's [history](Unmerged), if a file differs in a way that either side may have caused.
 //!
-//! Each step has its own temporary repository, and its result stays in memory.
+//! Each step has its own temporary repository, and its result stays in memory. So does a failure, so that
+//! not every state waits for a server that has stopped answering.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::env;
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use keyhost_secrets::message::{Message, message, shell_word};
 use keyhost_secrets::shown_text::sanitize;
 use parking_lot::Mutex;
 
-use super::branches::narrowed_remote;
-use super::remote::{Failure, Remote, Settings, Temporary};
-use super::{is_shallow, object_ids, try_output};
+use super::remote::{Failure, Remote, Settings, TIME_LIMIT, Temporary};
+use super::{is_automated, is_shallow, object_ids, try_output};
 
 /// How long a result is used. Terragrunt writes many states with one agent, which may also serve a
 /// shell for hours.
 const LIFETIME: Duration = Duration::from_secs(60);
 
-/// The latest fetch for each worktree and remote.
+/// How long a person waits for the server's first answer. They may be offline, but a job never is,
+/// and so waits for a slow server as long as for any other step.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+/// The references that may be a server's default branch. An earlier one wins. `HEAD` names no branch
+/// if a repository was created for `master`, and then got a `main`.
+const DEFAULT_REFERENCES: [&str; 3] = ["HEAD", "refs/heads/main", "refs/heads/master"];
+
+/// The latest question to each worktree's remotes.
 static ATTEMPTS: Mutex<BTreeMap<(PathBuf, String), Attempt>> = Mutex::new(BTreeMap::new());
 
 struct Attempt {
     ended: Instant,
-    result: Result<Option<Arc<Snapshot>>, Message>,
+    result: Result<Option<Arc<Head>>, Message>,
 }
 
-/// A commit of the remote.
+/// Where a server's default branch is.
+pub(super) struct Head {
+    remote: Arc<Remote>,
+    /// The server's name for it.
+    reference: String,
+    pub(super) commit: String,
+    snapshot: OnceLock<Result<Arc<Snapshot>, Message>>,
+}
+
+/// A commit of the default branch.
 pub(super) struct Snapshot {
     remote: Arc<Remote>,
-    commit: String,
+    /// The server's name for that branch.
+    reference: String,
+    pub(super) commit: String,
     /// The output of `git ls-tree -r -z`.
     pub(super) listing: Vec<u8>,
-    /// A failure is kept too, so that not every state waits for a server that has stopped answering.
     files: Mutex<BTreeMap<String, Result<Vec<u8>, Message>>>,
     /// For each commit that the clone's `HEAD` has been at.
     unmerged: Mutex<BTreeMap<String, Result<Arc<Unmerged>, Message>>>,
@@ -56,14 +76,14 @@ pub(super) struct Unmerged {
     pub(super) base: Option<Arc<Snapshot>>,
 }
 
-impl Snapshot {
-    /// The `HEAD` of the remote `name`, or `None` if it has none.
-    pub(super) fn of_head(
+impl Head {
+    /// Asks the remote `name`. Returns `None` if it has no branch at all.
+    pub(super) fn of(
         top: &Path,
         name: &str,
         settings: &Settings,
     ) -> Result<Option<Arc<Self>>, Message> {
-        // The lock is held during the fetch, so that concurrent writes share it.
+        // The lock is held during the request, so that concurrent writes share it.
         let mut attempts = ATTEMPTS.lock();
         let key = (top.to_owned(), name.to_owned());
         if let Some(attempt) = attempts.get(&key)
@@ -72,11 +92,9 @@ impl Snapshot {
             return attempt.result.clone();
         }
 
-        let result = match Remote::new(top, name, settings.clone()).and_then(Self::fetch_head) {
-            Ok(snapshot) => Ok(Some(snapshot)),
-            Err(Failure::NoHead) => Ok(None),
-            Err(failure) => Err(not_fetched(top, name, "that branch", &failure)),
-        };
+        let result = Remote::new(top, name, settings.clone())
+            .and_then(Self::ask)
+            .map_err(|failure| not_fetched(name, "that branch", &failure));
         let attempt = Attempt {
             ended: Instant::now(),
             result: result.clone(),
@@ -85,22 +103,70 @@ impl Snapshot {
         result
     }
 
-    fn fetch_head(remote: Remote) -> Result<Arc<Self>, Failure> {
-        let remote = Arc::new(remote);
-        let temporary = remote.temporary()?;
-        temporary.fetch(&["--depth=1", "--filter=blob:none"], &["HEAD:refs/fetched"])?;
+    fn ask(remote: Remote) -> Result<Option<Arc<Self>>, Failure> {
+        let is_job = is_automated(|name| env::var_os(name));
+        let limit = if is_job { TIME_LIMIT } else { PATIENCE };
+        let listed = remote.temporary()?.limited_to(limit).branches()?;
 
-        let commit = object_ids(&temporary.output(&["rev-parse", "refs/fetched"])?).pop();
-        Self::list(&remote, &temporary, commit.ok_or(Failure::Other)?)
+        let listed = String::from_utf8_lossy(&listed);
+        let Some((reference, commit)) = default_reference(&listed)? else {
+            return Ok(None);
+        };
+        Ok(Some(Arc::new(Self {
+            remote: Arc::new(remote),
+            reference: reference.to_owned(),
+            commit: commit.to_owned(),
+            snapshot: OnceLock::new(),
+        })))
     }
 
+    /// The branch's last commit. If someone has pushed meanwhile, it is later than [`Self::commit`].
+    pub(super) fn snapshot(&self) -> Result<Arc<Snapshot>, Message> {
+        let fetch = || {
+            self.fetch()
+                .map_err(|failure| not_fetched(&self.remote.name, "that branch", &failure))
+        };
+        self.snapshot.get_or_init(fetch).clone()
+    }
+
+    fn fetch(&self) -> Result<Arc<Snapshot>, Failure> {
+        let temporary = self.remote.temporary()?;
+        let refspec = format!("{}:refs/fetched", self.reference);
+        temporary.fetch(&["--depth=1", "--filter=blob:none"], &[&refspec])?;
+
+        let commit = object_ids(&temporary.output(&["rev-parse", "refs/fetched"])?).pop();
+        let commit = commit.ok_or(Failure::Other)?;
+        Snapshot::list(&self.remote, &self.reference, &temporary, commit)
+    }
+}
+
+/// The name and commit of the default branch in the output of `git ls-remote`, unless that has no branch.
+fn default_reference(listed: &str) -> Result<Option<(&str, &str)>, Failure> {
+    let commits: BTreeMap<_, _> = listed
+        .lines()
+        .filter_map(|line| line.split_once('\t'))
+        .map(|(commit, reference)| (reference, commit))
+        .filter(|(reference, _)| *reference == "HEAD" || reference.starts_with("refs/heads/"))
+        .collect();
+
+    let with_commit = |reference| Some((reference, *commits.get(reference)?));
+    match DEFAULT_REFERENCES.into_iter().find_map(with_commit) {
+        Some(default) => Ok(Some(default)),
+        None if commits.len() > 1 => Err(Failure::NoHead),
+        None => Ok(commits.into_iter().next()),
+    }
+}
+
+impl Snapshot {
     fn list(
         remote: &Arc<Remote>,
+        reference: &str,
         temporary: &Temporary<'_>,
         commit: String,
     ) -> Result<Arc<Self>, Failure> {
         Ok(Arc::new(Self {
             remote: Arc::clone(remote),
+            reference: reference.to_owned(),
             listing: temporary.output(&["ls-tree", "-r", "-z", "--full-tree", &commit])?,
             commit,
             files: Mutex::default(),
@@ -108,8 +174,11 @@ impl Snapshot {
         }))
     }
 
-    pub(super) fn remote_name(&self) -> &str {
-        &self.remote.name
+    /// The remote and the branch, as a user would give them to `git fetch`.
+    pub(super) fn fetch_arguments(&self) -> String {
+        [&self.remote.name, &self.reference]
+            .map(|word| shell_word(&sanitize(word)))
+            .join(" ")
     }
 
     pub(super) fn read(&self, object_id: &str) -> Result<Vec<u8>, Message> {
@@ -130,7 +199,7 @@ impl Snapshot {
         // With the first version of Git's protocol, a server usually sends only whole branches.
         temporary
             .fetch(&["--filter=blob:none"], &[object_id])
-            .or_else(|_| temporary.fetch(&["--depth=1", "--no-filter"], &["HEAD"]))?;
+            .or_else(|_| temporary.fetch(&["--depth=1", "--no-filter"], &[&self.reference]))?;
         temporary.output(&["cat-file", "blob", object_id])
     }
 
@@ -141,7 +210,8 @@ impl Snapshot {
         }
 
         let printed = try_output(top, &["rev-parse", "HEAD"]).unwrap_or_default();
-        let head = object_ids(&printed).pop().unwrap_or_default();
+        let head = object_ids(&printed).pop();
+        let head = head.unwrap_or_else(|| "HEAD".to_owned());
         let mut known = self.unmerged.lock();
         let result = known.entry(head).or_insert_with_key(|head| {
             self.fetch_unmerged(head)
@@ -153,7 +223,9 @@ impl Snapshot {
 
     fn fetch_unmerged(&self, head: &str) -> Result<Unmerged, Failure> {
         let history = self.fetch_commits()?;
-        let commits = history.output(&["rev-list", &self.commit, "--not", head])?;
+        // `--ignore-missing` is for a `HEAD` that has no commit yet.
+        let list = ["rev-list", "--ignore-missing", &self.commit, "--not", head];
+        let commits = history.output(&list)?;
         let count = object_ids(&commits).len();
         if count == 0 {
             return Ok(Unmerged::default());
@@ -172,7 +244,7 @@ impl Snapshot {
             changed: names.map(|name| OsStr::from_bytes(name).into()).collect(),
             base: base
                 .and_then(|printed| object_ids(&printed).pop())
-                .map(|base| Self::list(&self.remote, &trees, base))
+                .map(|base| Self::list(&self.remote, &self.reference, &trees, base))
                 .transpose()?,
         })
     }
@@ -204,36 +276,47 @@ impl Snapshot {
     }
 
     fn not_fetched(&self, what: &str, failure: &Failure) -> Message {
-        not_fetched(&self.remote.top, &self.remote.name, what, failure)
+        not_fetched(&self.remote.name, what, failure)
     }
 }
 
-fn not_fetched(top: &Path, remote: &str, what: &str, failure: &Failure) -> Message {
+fn not_fetched(remote: &str, what: &str, failure: &Failure) -> Message {
     let remote = sanitize(remote);
-    message!(
+    let error = message!(
         "this clone lacks {what}, and keyhost cannot fetch it from {remote}",
         cause = failure
+    );
+
+    if matches!(failure, Failure::NoHead) {
+        return error.help("choose the default branch on the server");
+    }
+    error.help(
+        "let Git reach the server without a prompt; a job must keep its Git credentials, as with `persistCredentials: true` in Azure Pipelines, or check out the whole history; see docs/ci/runners.md#what-the-checkout-needs",
     )
-    .help(fetch_advice(top, &shell_word(&remote)))
 }
 
-/// The advice makes later fetches update the branch too, because keyhost will no longer look itself.
-fn fetch_advice(top: &Path, remote: &str) -> String {
-    let widen = |option: &str| {
-        format!(
-            "git remote set-branches {remote} '*' && git fetch{option} {remote} && git remote set-head {remote} --auto"
-        )
-    };
+#[cfg(test)]
+mod tests {
+    use super::{Failure, default_reference};
 
-    if is_shallow(top) {
-        let command = widen(" --unshallow");
-        format!("give actions/checkout `fetch-depth: 0`, or elsewhere run `{command}`")
-    } else if narrowed_remote(top).is_some() {
-        format!("run `{}`", widen(""))
-    } else {
-        // The repository may be new, or a job may have the branch already, under another name.
-        format!(
-            "fetch or push that branch; unless it is main or master, also run `git remote set-head {remote} BRANCH`"
-        )
+    #[test]
+    fn a_server_without_a_head_has_a_default_branch_only_if_that_is_obvious() {
+        for (listed, expected) in [
+            ("1\tHEAD\n2\trefs/heads/main\n", Some(("HEAD", "1"))),
+            (
+                "1\trefs/heads/a\n2\trefs/heads/main\n3\trefs/heads/master\n",
+                Some(("refs/heads/main", "2")),
+            ),
+            (
+                "1\trefs/heads/trunk\n2\trefs/remotes/origin/HEAD\n",
+                Some(("refs/heads/trunk", "1")),
+            ),
+            ("", None),
+        ] {
+            assert_eq!(default_reference(listed).expect("an answer"), expected);
+        }
+
+        let unclear = default_reference("1\trefs/heads/old\n2\trefs/heads/trunk\n");
+        assert!(matches!(unclear, Err(Failure::NoHead)), "{unclear:?}");
     }
 }

@@ -18,7 +18,7 @@ use memchr::memmem;
 use tempfile::NamedTempFile;
 
 use super::branches::narrowed_remote;
-use super::default_branch::{DefaultBranch, Entry};
+use super::default_branch::{DefaultBranch, Entry, NAMES};
 use super::{
     blob, is_in_repository, object_ids, object_name, output, output_with_input, try_output,
 };
@@ -73,14 +73,27 @@ pub fn read_from_branch(branch: &DefaultBranch, entry: &Entry) -> Result<Vec<u8>
     Ok(undo_filter(branch.read(entry)?, branch.top(), &object))
 }
 
-/// The versions of a file in the history of `HEAD`, as Git stores them, newest first and each with
-/// its commit. It leaves out what a shallow or partial clone lacks.
-pub fn earlier_versions(file: &Path) -> Vec<(String, Vec<u8>)> {
+/// The commits in which to look for earlier versions.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum History {
+    /// Those of `HEAD`.
+    Own,
+    /// Also those of the clone's copies of the default branches.
+    WithDefaultBranches,
+}
+
+/// The versions of a file in a history, as Git stores them, newest first and each with its commit. It
+/// leaves out what a shallow or partial clone lacks.
+pub fn earlier_versions(file: &Path, history: History) -> Vec<(String, Vec<u8>)> {
     let directory = directory_of(file);
     let name = file.file_name().unwrap_or_default();
 
-    let list = "--literal-pathspecs rev-list --full-history --abbrev-commit HEAD --";
-    let arguments = Vec::from_iter(list.split(' ').map(OsStr::new).chain([name]));
+    let list = "--literal-pathspecs rev-list --full-history --abbrev-commit HEAD";
+    let mut arguments = Vec::from_iter(list.split(' ').map(OsString::from));
+    if history == History::WithDefaultBranches {
+        arguments.extend(NAMES.map(|branch| format!("--remotes=*/{branch}").into()));
+    }
+    arguments.extend(["--".into(), name.to_owned()]);
     let commits = object_ids(&try_output(&directory, &arguments).unwrap_or_default());
 
     // One process reads them all, unless a commit has deleted the file or an object is missing.

@@ -253,6 +253,18 @@ pub fn is_committed(path: &Path) -> bool {
     try_output(&directory_of(path), &arguments).is_some_and(|entry| !entry.is_empty())
 }
 
+/// Whether an environment is that of a CI job. `value_of` looks up one of its variables.
+pub fn is_automated<T: AsRef<OsStr>>(value_of: impl Fn(&str) -> Option<T>) -> bool {
+    let is_on = |value: T| {
+        let is_value = |text: &&str| value.as_ref().eq_ignore_ascii_case(text);
+        !["", "0", "false"].iter().any(is_value)
+    };
+    ["CI", "TF_IN_AUTOMATION", "TF_BUILD"]
+        .into_iter()
+        .filter_map(value_of)
+        .any(is_on)
+}
+
 fn is_shallow(directory: &Path) -> bool {
     try_output(directory, &["rev-parse", "--is-shallow-repository"])
         .is_some_and(|answer| answer.starts_with(b"true"))

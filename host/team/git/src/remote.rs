@@ -31,7 +31,7 @@ pub(super) use settings::Settings;
 use watchdog::Watchdog;
 
 /// How long one temporary repository may be used.
-const TIME_LIMIT: Duration = Duration::from_secs(30);
+pub(super) const TIME_LIMIT: Duration = Duration::from_secs(30);
 
 /// The remote's name in a temporary repository.
 const NAME: &str = "keyhost";
@@ -93,7 +93,7 @@ const REFUSALS: [&str; 7] = [
 /// Why Git failed in a temporary repository.
 #[derive(Debug)]
 pub(super) enum Failure {
-    /// The remote has no `HEAD`, as before the first push.
+    /// The remote has several branches, and does not say which is the default.
     NoHead,
     Refused,
     UnknownHost,
@@ -107,12 +107,7 @@ impl Failure {
     /// Git has one exit status for all failures. A text that is not recognized is only less helpful.
     fn of(errors: &[u8]) -> Self {
         let errors = String::from_utf8_lossy(errors);
-        if errors
-            .lines()
-            .any(|line| line == "fatal: couldn't find remote ref HEAD")
-        {
-            Self::NoHead
-        } else if REFUSALS.iter().any(|text| errors.contains(text)) {
+        if REFUSALS.iter().any(|text| errors.contains(text)) {
             Self::Refused
         } else if errors.contains("Host key verification failed") {
             Self::UnknownHost
@@ -128,7 +123,7 @@ impl Explain for Failure {
             Self::NoHead => message!("the remote has no default branch"),
             Self::Refused => message!("the server wants credentials that Git does not have here"),
             Self::UnknownHost => message!("the server's host key is not among SSH's known hosts"),
-            Self::TimeLimit => message!("Git did not finish in {} seconds", TIME_LIMIT.as_secs()),
+            Self::TimeLimit => message!("the server took too long"),
             Self::InvalidUrl => message!("the remote's URL has credentials in an unknown form"),
             Self::Io(error) => message!("cannot run git: {error}"),
             Self::Other => message!("Git could not reach the server, or the server sent an error"),
@@ -211,6 +206,17 @@ pub(super) struct Temporary<'a> {
 }
 
 impl Temporary<'_> {
+    /// Ends Git after `limit` from now, instead of [`TIME_LIMIT`].
+    pub(super) fn limited_to(mut self, limit: Duration) -> Self {
+        self.deadline = Instant::now() + limit;
+        self
+    }
+
+    /// The server's `HEAD` and its branches, as `git ls-remote` prints them.
+    pub(super) fn branches(&self) -> Result<Vec<u8>, Failure> {
+        self.output(&["ls-remote", NAME, "HEAD", "refs/heads/*"])
+    }
+
     /// Fetches the objects or refspecs in `wanted`.
     pub(super) fn fetch(&self, options: &[&str], wanted: &[&str]) -> Result<(), Failure> {
         let fetch = "fetch --quiet --no-tags --no-write-fetch-head --recurse-submodules=no";
@@ -286,7 +292,7 @@ impl Temporary<'_> {
 mod tests {
     use std::io::Read;
     use std::net::TcpListener;
-    use std::time::{Duration, Instant};
+    use std::time::Duration;
 
     use super::{Failure, Remote, Settings};
 
@@ -301,10 +307,9 @@ mod tests {
             login: None,
             settings: Settings::parse(b"remote.origin.proxy\n\0"),
         };
-        let mut temporary = remote.temporary().expect("a repository");
+        let temporary = remote.temporary().expect("a repository");
 
-        temporary.deadline = Instant::now() + Duration::from_secs(1);
-        let result = temporary.fetch(&[], &["HEAD"]);
+        let result = temporary.limited_to(Duration::from_secs(1)).branches();
         assert!(matches!(result, Err(Failure::TimeLimit)), "{result:?}");
 
         // On a busy machine, Git may not have connected yet. Otherwise its helper must be gone.

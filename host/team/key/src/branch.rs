@@ -14,8 +14,13 @@
 //! - The removal of an `age` recipient or a recovery key from its [list](key_lists).
 //! - A change of the configuration to [another key](other_key).
 //!
-//! A clone without that branch fetches it, if the checkout has committed a key file or a list of
-//! public keys. Only those record a removal, so no other key is worth the request.
+//! The caller says whether to [ask](Ask) the server for that branch. It need not if the stored state has
+//! the checkout's key already, because the write then gives nobody access. If it asks, the history must
+//! also not show that a removal was [reverted](reverts). A passphrase is in no file, so the branch's
+//! [check](passphrase_check) is tested instead.
+//!
+//! If neither the server nor the clone has the branch, only a checkout with a committed key file or
+//! list of public keys is stopped, because only those record a removal.
 //!
 //! A comparison that fails leaves the matter [unknown](Outdated::Unknown). Whatever the branch shows,
 //! this user's [copies](super::copies) of the key file can show that its generation is retired.
@@ -28,6 +33,7 @@ mod nearer;
 mod other_key;
 mod published;
 
+pub mod passphrase_check;
 pub mod reverts;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,7 +43,9 @@ use std::{iter, slice};
 use keyhost_config::lookup;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
-use keyhost_git::default_branch::{DefaultBranch, Standing};
+use keyhost_git::default_branch::{Ask, DefaultBranch, Standing};
+use keyhost_git::earlier_lines::is_shallow;
+use keyhost_git::key_file::History;
 use keyhost_git::{is_committed, worktree};
 use keyhost_providers::error::{Result, failure};
 use keyhost_providers::metadata::StoredMetadata;
@@ -74,14 +82,37 @@ impl Outdated {
     }
 }
 
+/// What a command of `tofu` is about to encrypt.
+#[derive(Clone, Copy)]
+pub struct ModuleWrite<'a> {
+    /// The absolute path of the module whose state or plan it is.
+    pub module: &'a Path,
+    /// The providers of the keys. There are none for an unencrypted state.
+    pub addresses: &'a [Address],
+    /// Whether the command may be the one that takes the module down. A team often deletes a module with
+    /// its key first, and then destroys it from the commit before.
+    pub may_be_teardown: bool,
+}
+
 type Compared<T = ()> = std::result::Result<T, Outdated>;
 
 impl TeamKeys<'_> {
-    /// Why the data of `module` may not be encrypted with these providers, if there is a reason. It is
-    /// not cached, because the user may fetch while an agent runs.
-    pub fn outdated_checkout(&self, addresses: &[Address], module: &Path) -> Option<Outdated> {
-        let nearer = nearer::paths(*self, module);
-        OwnFiles::of(*self, addresses).compare(&nearer).err()
+    /// Why this checkout may not make the write, if there is a reason. It is not cached, because the user
+    /// may fetch while an agent runs.
+    pub fn outdated_checkout(&self, write: ModuleWrite<'_>, ask: Ask) -> Option<Outdated> {
+        let files = OwnFiles {
+            nearer: nearer::paths(*self, write.module),
+            torn_down: write.may_be_teardown.then_some(write.module),
+            ..OwnFiles::of(*self, write.addresses, ask)
+        };
+
+        match files.compare() {
+            // A shallow clone cannot tell whose change a difference is, but the server can.
+            Err(Outdated::Lacks(_)) if ask == Ask::Clone && is_shallow(write.module) => {
+                self.outdated_checkout(write, Ask::Server)
+            }
+            result => result.err(),
+        }
     }
 
     /// The part of [`TeamKeys::outdated_checkout`] that depends on the module, for keyhost's own commands.
@@ -92,7 +123,7 @@ impl TeamKeys<'_> {
         let mut published = self.state.comparisons.published.lock();
         let branches = published.entry(top.to_owned()).or_insert_with(|| {
             let writer = self.providers.writer_of(&TargetName::State);
-            OwnFiles::of(*self, writer.as_slice()).with_all_nearer_files(top)
+            OwnFiles::of(*self, writer.as_slice(), Ask::Server).with_all_nearer_files(top)
         });
         let results = branches.iter().map(|published| match published {
             Ok(published) => nearer::compare(published, &nearer),
@@ -102,11 +133,11 @@ impl TeamKeys<'_> {
     }
 
     /// The rest of [`TeamKeys::outdated_checkout`], for keyhost's own commands: the files behind `address`.
-    pub fn outdated_key_file(&self, address: &Address) -> Option<Message> {
+    pub fn outdated_key_file(&self, address: &Address, ask: Ask) -> Option<Message> {
         let mut results = self.state.comparisons.key_files.lock();
         let result = results
-            .entry(address.clone())
-            .or_insert_with(|| OwnFiles::of(*self, slice::from_ref(address)).compare(&[]));
+            .entry((address.clone(), ask))
+            .or_insert_with(|| OwnFiles::of(*self, slice::from_ref(address), ask).compare());
         result.clone().err().map(Outdated::into_message)
     }
 
@@ -145,40 +176,50 @@ impl TeamKeys<'_> {
 /// What a command has found out about the default branches, so that Git runs once for many states.
 #[derive(Default)]
 pub(crate) struct Comparisons {
-    key_files: Mutex<BTreeMap<Address, Compared>>,
+    key_files: Mutex<BTreeMap<(Address, Ask), Compared>>,
     /// For each worktree, the configurations and key files of its default branches.
     published: Mutex<BTreeMap<PathBuf, Vec<Compared<Published>>>>,
-    /// For a key file and a generation, the commit in which that is retired, if any.
-    retirements: Mutex<BTreeMap<(PathBuf, Id), Option<String>>>,
+    /// For a key file, a generation and a history, the commit that has it retired, if any.
+    retirements: Mutex<BTreeMap<(PathBuf, Id, History), Option<String>>>,
 }
 
 /// The checkout's files that decide who can read what some providers encrypt.
 struct OwnFiles<'a> {
+    teams: TeamKeys<'a>,
+    ask: Ask,
     key_files: Vec<OwnKeyFile>,
     lists: Vec<KeyList>,
     config: Option<OwnConfig<'a>>,
+    /// The [paths](nearer::paths) at which a file would give the module another key.
+    nearer: Vec<PathBuf>,
+    /// The module, if the write [may be its teardown](ModuleWrite::may_be_teardown).
+    torn_down: Option<&'a Path>,
 }
 
 impl<'a> OwnFiles<'a> {
-    fn of(teams: TeamKeys<'a>, addresses: &[Address]) -> Self {
+    fn of(teams: TeamKeys<'a>, addresses: &[Address], ask: Ask) -> Self {
         Self {
+            teams,
+            ask,
             key_files: addresses
                 .iter()
                 .filter_map(|address| OwnKeyFile::of(teams, address))
                 .collect(),
             lists: KeyList::all(teams.providers, addresses),
             config: OwnConfig::of(teams.providers, addresses),
+            nearer: Vec::new(),
+            torn_down: None,
         }
     }
 
-    /// In the usual case, this starts four Git processes: for the branch, its files, the key file and
-    /// the configuration.
-    fn compare(&self, nearer: &[PathBuf]) -> Compared {
+    /// With [`Ask::Clone`], this usually starts four Git processes: for the branch, its files, the key
+    /// file and the configuration.
+    fn compare(&self) -> Compared {
         let paths: Vec<&Path> = self
             .lists_of_readers()
             .chain(self.key_files.iter().map(|own| &own.states))
             .chain(self.config.iter().map(|config| &config.path))
-            .chain(nearer)
+            .chain(&self.nearer)
             .map(PathBuf::as_path)
             .collect();
 
@@ -187,13 +228,18 @@ impl<'a> OwnFiles<'a> {
         let branches = worktrees
             .into_iter()
             .flat_map(|top| self.default_branches(top))
-            .map(|branch| self.compare_with(branch?, &paths, nearer));
+            .map(|branch| self.compare_with(branch?, &paths));
 
         let copies = self.key_files.iter().map(OwnKeyFile::compare_with_copies);
-        all_of(branches.chain(copies))
+        let histories = self
+            .key_files
+            .iter()
+            .filter(|_| self.ask == Ask::Server)
+            .map(|own| reverts::compare(self.teams, &own.team.block));
+        all_of(branches.chain(copies).chain(histories))
     }
 
-    fn compare_with(&self, branch: DefaultBranch, paths: &[&Path], nearer: &[PathBuf]) -> Compared {
+    fn compare_with(&self, branch: DefaultBranch, paths: &[&Path]) -> Compared {
         let standing = branch.standing;
         let published = branch
             .entries(paths)
@@ -204,19 +250,25 @@ impl<'a> OwnFiles<'a> {
             Err(cause) => return Err(cannot_compare(cause)),
         };
 
-        let covers = |path: &Path| published.branch.covers(path);
-        let key_files = self.key_files.iter().filter(|own| covers(&own.path));
+        let is_torn_down = |path: &Path| {
+            self.torn_down
+                .is_some_and(|module| published.has_deleted_with_module(path, module))
+        };
+        let counts = |path: &Path| published.branch.covers(path) && !is_torn_down(path);
+        let key_files = self.key_files.iter().filter(|own| counts(&own.path));
         if standing == Standing::Secondary {
             return all_of(key_files.map(|own| own.compare_removals(&published)));
         }
 
-        let lists = self.lists.iter().filter(|list| covers(&list.path));
-        let config = self.config.as_ref().filter(|config| covers(&config.path));
+        let lists = self.lists.iter().filter(|list| counts(&list.path));
+        let config = self.config.as_ref().filter(|config| counts(&config.path));
         all_of(
             key_files
                 .map(|own| own.compare(&published, config))
                 .chain(lists.map(|list| list.compare(&published)))
-                .chain(iter::once_with(|| nearer::compare(&published, nearer)))
+                .chain(iter::once_with(|| {
+                    nearer::compare(&published, &self.nearer)
+                }))
                 .chain(config.iter().map(|config| config.compare(&published))),
         )
     }
@@ -243,8 +295,8 @@ impl<'a> OwnFiles<'a> {
         &self,
         top: &Path,
     ) -> impl Iterator<Item = Compared<DefaultBranch>> + use<> {
-        let may_fetch = || self.lists_of_readers().any(|path| is_committed(path));
-        let branches = DefaultBranch::all(top, may_fetch).into_iter();
+        let is_required = || self.lists_of_readers().any(|path| is_committed(path));
+        let branches = DefaultBranch::all(top, self.ask, is_required).into_iter();
         branches.map(|branch| branch.map_err(cannot_compare))
     }
 
@@ -256,7 +308,8 @@ impl<'a> OwnFiles<'a> {
 
 /// The related versions of a key file on the main remote's default branch.
 fn main_versions(own: &OwnKeyFile) -> Compared<Vec<Contents>> {
-    let branches = DefaultBranch::all(&own.path, || is_committed(&own.path)).into_iter();
+    let branches =
+        DefaultBranch::all(&own.path, Ask::Server, || is_committed(&own.path)).into_iter();
     let branches = branches.map(|branch| branch.map_err(cannot_compare));
 
     let mut versions = Vec::new();

@@ -14,7 +14,7 @@ use crate::error::Result;
 use crate::{files, modules, stderr};
 
 /// How many Terragrunt units are evaluated at once, as in `status`.
-const JOBS: NonZeroUsize = NonZeroUsize::new(8).unwrap();
+pub(super) const JOBS: NonZeroUsize = NonZeroUsize::new(8).unwrap();
 
 /// Lists the known locations of the modules in and below `directory`. Adds that to `report`.
 pub(crate) fn update(global: &Global, directory: &Path, report: &mut Advice) -> Result<()> {

@@ -8,7 +8,7 @@ use keyhost_config::template::quote;
 use keyhost_secrets::message::message;
 
 use super::unsearched::{refuse_below_team_key, unsearched_parent};
-use super::{chooses_key, gitignore, passphrase};
+use super::{check, chooses_key, gitignore, passphrase};
 use crate::advice::CommandContext;
 use crate::cli::{Global, Init, Kdf};
 use crate::error::{Context, Result, UsageError, ensure};
@@ -71,7 +71,7 @@ fn check_new_config(global: &Global, config: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Writes a configuration, and its passphrase if it needs a new one. Returns a report.
+/// Writes a configuration, its passphrase if it needs a new one, and the check of that. Returns a report.
 fn write_config(command: &Init, config: &Path, advice: &CommandContext) -> Result<String> {
     let text = config_text(command, config)?;
     let needs_passphrase = command.recipients.is_none() && command.command.is_empty();
@@ -90,6 +90,9 @@ fn write_config(command: &Init, config: &Path, advice: &CommandContext) -> Resul
         let _ = fs::remove_file(config.with_file_name(passphrase::FILE));
     }
     created?;
+    if command.recipients.is_none() {
+        report += &check::write_for_new(config)?;
+    }
 
     let ignored = gitignore::report_ignored(config);
     Ok(format!("wrote {}\n{ignored}{report}", files::shown(config)))

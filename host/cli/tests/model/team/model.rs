@@ -183,8 +183,14 @@ impl Model {
     /// Why the actor's `tofu` cannot write the state, or save a plan for it.
     pub(crate) fn write_refusal(&self, actor: Actor, id: StateId) -> Option<Refusal> {
         let drops_reader = self.drops_reader(actor.checkout, id);
+        let old_branch = self.old_branch(actor.checkout, self.team_of(id));
+
+        // A state that has the checkout's generation confirms the write, so keyhost asks no server.
+        let is_confirmed =
+            self.states.contains_key(&id) && self.mismatch(actor.checkout, id).is_none();
+        let sees_default_branch = !self.repository.is_single_branch || !is_confirmed;
         self.refusal(actor, id)
-            .or(self.old_branch(actor.checkout, self.team_of(id)))
+            .or(old_branch.filter(|_| sees_default_branch))
             .or(drops_reader.then_some(Refusal::UnlistedReader))
     }
 

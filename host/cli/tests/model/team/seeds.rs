@@ -122,11 +122,11 @@ fn a_checkout_writes_only_once_it_has_the_default_branchs_readers() {
     BRANCHES.run_fixed(&[
         (118, coverage::DROPS_READER),
         (118, coverage::PUBLISHED_READER),
-        (157, coverage::OLD_BRANCH),
         (157, coverage::OLD_BRANCH_BLOCK),
-        (157, coverage::OLD_BRANCH_REKEY),
         (157, coverage::OLD_SINGLE_BRANCH),
-        (157, coverage::FETCHED_AND_TAKEN),
+        (31, coverage::FETCHED_AND_TAKEN),
+        (70, coverage::OLD_BRANCH),
+        (70, coverage::OLD_BRANCH_REKEY),
         (70, coverage::MERGED),
     ]);
 }

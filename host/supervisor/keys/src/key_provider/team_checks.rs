@@ -4,8 +4,9 @@ use std::path::Path;
 
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
+use keyhost_git::default_branch::Ask;
 use keyhost_providers::StoredMetadata;
-use keyhost_team::branch::Outdated;
+use keyhost_team::branch::{ModuleWrite, Outdated};
 
 use super::KeyProviders;
 use crate::error::{Result, failure};
@@ -51,11 +52,20 @@ impl KeyProviders<'_> {
 
     /// Fails if the configuration leaves the states of `module` unencrypted, but that of the default
     /// branch does not. `tofu` requests no key then, so `outdated_checkout` is not asked.
-    pub fn check_plaintext_against_default_branch(&self, module: &Path) -> Result<()> {
+    pub fn check_plaintext_against_default_branch(
+        &self,
+        module: &Path,
+        ask: impl FnOnce() -> Ask,
+    ) -> Result<()> {
         let decision = self.usual_decision(&TargetName::State);
         let is_plaintext = self.config().has_target(&TargetName::State)
             && decision.is_ok_and(|decision| decision.writer().is_plaintext());
-        let outdated = is_plaintext.then(|| self.teams().outdated_checkout(&[], module));
+        let write = ModuleWrite {
+            module,
+            addresses: &[],
+            may_be_teardown: false,
+        };
+        let outdated = is_plaintext.then(|| self.teams().outdated_checkout(write, ask()));
         let refusal = outdated.flatten().map(Outdated::into_message);
         refusal.map_or(Ok(()), |it| Err(failure(it)))
     }

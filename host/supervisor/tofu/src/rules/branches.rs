@@ -1,5 +1,6 @@
-//! Applies [rule 4](keyhost_team::branch) where the [key check](super::key_check) does not: to
-//! `rekey` and `keyhost state`, to a `tofu` that encrypts nothing, and to one whose checkout changes while it waits.
+//! Applies [rule 4](keyhost_team::branch) to `rekey` and `keyhost state`, to a `tofu` that encrypts
+//! nothing, and to one whose checkout changes while it waits. For any other `tofu`, it finds the reason
+//! that the [key check](super::key_check) weighs.
 //!
 //! `tofu` gets the key to write with when it starts, and reads the state later, once it has the
 //! lock. That read is the last moment at which a command can fail without having changed anything.
@@ -8,24 +9,29 @@ use std::os::unix::fs::MetadataExt;
 use std::time::{Duration, SystemTime};
 
 use keyhost_config::paths::shown;
+use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
+use keyhost_git::default_branch::Ask;
 use keyhost_keys::error::{Result, failure};
 use keyhost_keys::state::drift::access_changes;
 use keyhost_secrets::message::message;
 use keyhost_team::Team;
+use keyhost_team::branch::{ModuleWrite, Outdated};
 
 use super::key_check::proof::Proof;
 use super::write::{RekeyedState, StateFile, Write};
 use super::{KeyRequest, refuse};
 use crate::agent::protocol::Role;
+use crate::state_resolution::backend::is_file_encrypted;
 
-/// This holds for a migration away from the configured key too.
+/// This holds for a migration away from the configured key too. A rewrite may change the readers, so no
+/// state saves the request.
 pub(super) fn check_rekey(write: &Write<'_>, state: &RekeyedState<'_>) -> Result<()> {
     let teams = write.providers.teams();
     let configured = write.providers.writer_of(&TargetName::State);
 
     configured
-        .and_then(|address| teams.outdated_key_file(&address))
+        .and_then(|address| teams.outdated_key_file(&address, Ask::Server))
         .or_else(|| teams.nearer_file_on_default_branch(state.unit.site.source()))
         .map_or(Ok(()), refuse)
 }
@@ -33,7 +39,7 @@ pub(super) fn check_rekey(write: &Write<'_>, state: &RekeyedState<'_>) -> Result
 pub(super) fn check_file(write: &Write<'_>, file: &StateFile<'_>) -> Result<()> {
     let teams = write.providers.teams();
     if let Some(address) = write.new.provider()
-        && let Some(outdated) = teams.outdated_key_file(address)
+        && let Some(outdated) = teams.outdated_key_file(address, Ask::Server)
     {
         return Err(failure(outdated));
     }
@@ -46,8 +52,46 @@ pub(super) fn check_file(write: &Write<'_>, file: &StateFile<'_>) -> Result<()> 
 /// Refuses to leave a state unencrypted if the default branch encrypts it.
 pub(super) fn check_plaintext(request: &KeyRequest<'_>) -> Result<()> {
     let run = request.run;
+
+    // An unencrypted state has no metadata, so only a local one can show that it is not new.
+    let ask = || {
+        let state = run.effects.backend.state_path(&run.unit.workspace);
+        if state.is_some_and(|state| is_file_encrypted(&state) == Some(false)) {
+            Ask::Clone
+        } else {
+            Ask::Server
+        }
+    };
     run.providers()
-        .check_plaintext_against_default_branch(run.unit.site.source())
+        .check_plaintext_against_default_branch(run.unit.site.source(), ask)
+}
+
+/// Why the checkout may not encrypt with the providers at `addresses`, if there is a reason. A write
+/// that the stored state has [confirmed](super::confirmation) contacts no server.
+pub(super) fn outdated_checkout(
+    request: &KeyRequest<'_>,
+    addresses: &[Address],
+    is_confirmed: bool,
+) -> Option<Outdated> {
+    let run = request.run;
+    let command = &run.caller.command;
+
+    // keyhost cannot see what a saved plan does, but saving any other than a teardown was refused.
+    let may_be_teardown = command.words() == ["destroy"]
+        || command.flag("destroy") == Some(true)
+        || (run.effects.applies.is_some() && is_confirmed);
+    let write = ModuleWrite {
+        module: run.unit.site.source(),
+        addresses,
+        may_be_teardown,
+    };
+
+    let ask = if is_confirmed {
+        Ask::Clone
+    } else {
+        Ask::Server
+    };
+    run.providers().teams().outdated_checkout(write, ask)
 }
 
 /// Refuses a state that may have been rekeyed while `tofu` waited for its lock, because `tofu`

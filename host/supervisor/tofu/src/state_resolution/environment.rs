@@ -107,10 +107,7 @@ impl Environment {
 
     /// Whether this is a CI job or another automated run, whose new files nobody would commit.
     pub(crate) fn is_automated(&self) -> bool {
-        ["CI", "TF_IN_AUTOMATION", "TF_BUILD"]
-            .into_iter()
-            .filter_map(|name| self.get(name))
-            .any(|value| value != "0" && !value.eq_ignore_ascii_case("false"))
+        keyhost_git::is_automated(|name| self.get(name))
     }
 
     /// Whether Terragrunt is told not to read a dependency's outputs straight from the bucket.

@@ -78,6 +78,13 @@ impl Settings {
         names
     }
 
+    /// Whether the clone was made with `--filter`, and so may lack the files of a commit that it has.
+    pub(crate) fn is_partial_clone(&self) -> bool {
+        self.0.iter().any(|(key, _)| {
+            key == "extensions.partialclone" || key.as_bytes().ends_with(b".promisor")
+        })
+    }
+
     pub(super) fn object_format(&self) -> &str {
         let is_sha256 = self
             .0

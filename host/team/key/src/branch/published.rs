@@ -6,6 +6,7 @@
 
 use std::path::{Path, PathBuf};
 
+use keyhost_config::module::is_module_file;
 use keyhost_git::default_branch::{DefaultBranch, Entry};
 use keyhost_secrets::message::Message;
 
@@ -78,6 +79,21 @@ impl Published {
     pub(super) fn counterparts(&self, path: &Path) -> Vec<&Entry> {
         self.at(path)
             .map_or_else(|| self.moved(path), |entry| vec![entry])
+    }
+
+    /// Whether the branch has neither the file at `path`, in any place, nor the module that uses it.
+    pub(super) fn has_deleted_with_module(&self, path: &Path, module: &Path) -> bool {
+        if !self.counterparts(path).is_empty() || self.moves_of(path).next().is_some() {
+            return false;
+        }
+
+        let is_of_module = |file: &Path| {
+            let name = file.file_name().unwrap_or_default().to_string_lossy();
+            file.parent() == Some(module)
+                && (is_module_file(&name) || name.starts_with("terragrunt."))
+        };
+        let files = self.branch.entries_where(is_of_module);
+        self.branch.covers(module) && files.is_ok_and(|files| files.is_empty())
     }
 }
 

@@ -91,7 +91,10 @@ impl World {
         );
 
         self.refused(&job, "cannot check whether the remote's default branch")?;
-        self.follow(&enter, "git fetch")?;
+        // The advice is to keep the credentials, or to check out the whole history.
+        self.must(&format!(
+            "{enter} && git remote set-branches origin '*' && git fetch -q origin"
+        ))?;
         self.refused(&job, "the remote's default branch has removed bob")?;
         self.follow(&enter, "git checkout")?;
         self.must(&job)?;

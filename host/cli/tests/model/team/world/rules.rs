@@ -47,15 +47,18 @@ impl World {
         let own = self.oracle.read_key_file(&self.read(&path));
         let published = self.published_key_file(&path);
 
+        let (_, old_generation) = self.oracle.read_state(old);
+        let (_, new_generation) = self.oracle.read_state(new);
+
+        // Without a copy of the default branch, a write that keeps the state's key is not compared.
+        let is_exempt = model.repository.is_single_branch && old_generation == new_generation;
         let mut generations = published.generations.keys();
         ensure!(
-            generations.all(|generation| own.generations.contains_key(generation)),
+            is_exempt || generations.all(|generation| own.generations.contains_key(generation)),
             Broken(Rule::CurrentCheckout),
             "{name} was written, although {path} lacks a generation of the default branch"
         );
 
-        let (_, old_generation) = self.oracle.read_state(old);
-        let (_, new_generation) = self.oracle.read_state(new);
         let status = |generation: &Option<String>| own.generations.get(generation.as_ref()?);
         ensure!(
             old.is_empty() || status(&old_generation).is_some(),

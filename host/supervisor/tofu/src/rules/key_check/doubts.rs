@@ -38,7 +38,7 @@ pub(super) enum DoubtKind {
     Contradiction,
     /// keyhost cannot see whether the key is right. Holds the opaque block that is in doubt, if any.
     Unknown(Option<Address>),
-    /// keyhost cannot see whether the checkout lacks a change of the key.
+    /// keyhost cannot see whether the checkout, or its passphrase, lacks a change of the key.
     UnknownCheckout,
 }
 
@@ -149,12 +149,13 @@ impl Doubts {
         }
     }
 
-    /// Adds the odd passphrases, such as one with a trailing space. This reads the secrets, and
-    /// fails if they are unavailable.
+    /// Adds the odd passphrases, such as one with a trailing space, and if `uses_check`, those that do not
+    /// match `keyhost.check`. This reads the secrets, and fails if they are unavailable.
     pub(super) fn add_passphrases(
         &mut self,
         providers: &KeyProviders<'_>,
         addresses: &[Address],
+        uses_check: bool,
     ) -> Result<()> {
         // No secret is worth a prompt if the command is refused anyway.
         if self.is_contradicted() {
@@ -164,6 +165,8 @@ impl Doubts {
         for address in addresses {
             if let Some(message) = providers.odd_passphrase(address)? {
                 self.add(DoubtKind::Unknown(None), message);
+            } else if uses_check && let Some(message) = providers.unmatched_passphrase(address)? {
+                self.add(DoubtKind::UnknownCheckout, message);
             }
         }
         Ok(())

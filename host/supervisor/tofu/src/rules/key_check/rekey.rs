@@ -6,7 +6,7 @@
 //! - keyhost's variables differ from those of the user's [usual apply](super::usual_apply).
 //! - One value reaches states that need different ones. `rekey --var env=prod` gives production's key
 //!   to every workspace that it covers.
-//! - The passphrase looks like a mistake.
+//! - The passphrase looks like a mistake, or does not match `keyhost.check`.
 
 use keyhost_keys::error::Result;
 
@@ -14,6 +14,7 @@ use super::doubts::{Doubts, Rewrite};
 use super::proof::{self, Proof};
 use super::usual_apply::{UsualApply, environment_in};
 use super::verdict::{Action, judge_without_plan};
+use crate::rules::confirmation::needs_passphrase_check;
 use crate::rules::write::{New, RekeyMode, RekeyedState, Write};
 
 pub(crate) fn check_key(write: &Write<'_>, state: &RekeyedState<'_>) -> Result<()> {
@@ -48,6 +49,9 @@ fn doubts(write: &Write<'_>, state: &RekeyedState<'_>) -> Result<Doubts> {
         workspace: Some(&unit.workspace),
     };
     doubts.add_rewrite(&apply.comparison, apply.tofu(), &apply.addresses, &rewrite);
-    doubts.add_passphrases(write.providers, &apply.addresses)?;
+
+    let has_old_passphrase = module.runner.agent().options.old_secrets.is_some();
+    let uses_check = needs_passphrase_check(write, has_old_passphrase);
+    doubts.add_passphrases(write.providers, &apply.addresses, uses_check)?;
     Ok(doubts)
 }

@@ -19,7 +19,7 @@ use crate::agent::protocol::Role;
 use crate::agent::run::Starter;
 use crate::agent::secrets::check_hidden;
 use crate::agent::selection_log::log_selection;
-use crate::rules::{KeyRequest, plan_location, refuse};
+use crate::rules::{KeyRequest, branches, confirmation, plan_location, refuse};
 use crate::state_resolution::effects::{Effects, StateWrite};
 use crate::state_resolution::environment::Environment;
 use crate::state_resolution::unreadable::Unreadable;
@@ -138,11 +138,12 @@ fn weigh_doubts(
     }
     // `rekey` has checked the branches and the passphrases already.
     if run.starter == Starter::User {
-        if let Some(outdated) = providers.teams().outdated_checkout(addresses, module) {
+        let is_confirmed = confirmation::is_confirmed(request, addresses);
+        if let Some(outdated) = branches::outdated_checkout(request, addresses, is_confirmed) {
             doubts.add_outdated(outdated);
         }
         doubts
-            .add_passphrases(providers, addresses)
+            .add_passphrases(providers, addresses, !is_confirmed)
             .inspect_err(|_| agent.suggest_workspace(unit, line))?;
     }
 
