@@ -19,7 +19,7 @@ const INDENTING: [&str; 22] = [
     "host/cli/src/commands/inspect.rs",
     "host/cli/src/commands/new.rs",
     "host/cli/src/commands/oci/add/summary.rs",
-    "host/cli/src/commands/rekey.rs",
+    "host/cli/src/commands/rekey/follow_up.rs",
     "host/cli/src/commands/state/inspect.rs",
     "host/cli/src/commands/team.rs",
     "host/cli/src/commands/team/arguments.rs",

@@ -1,7 +1,7 @@
 //! The work of `keyhost state` on the contents of one file. The program reads and writes the files.
 //!
 //! A file can be anywhere, so the command has one configuration for all of them, and the contents
-//! select the target. Whatever gets encrypted passes the [rules](crate::rules) first.
+//! select the target. Whatever gets encrypted passes the rules first.
 
 use std::cell::Cell;
 use std::path::Path;

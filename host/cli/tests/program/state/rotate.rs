@@ -63,9 +63,20 @@ fn a_state_can_be_rotated_to_another_type_of_provider() {
 }
 
 #[test]
-fn a_state_can_be_rotated_to_plaintext() {
-    let blocks = r#"method "unencrypted" "none" {}"#;
-    let (fixture, plaintext) = rotated_to("method.unencrypted.none", blocks);
+fn a_state_becomes_plaintext_by_decryption_and_not_by_rotation() {
+    let config = ROTATION.replace("method.aes_gcm.new", "method.unencrypted.none");
+    let fixture = Fixture::new(&(config + r#"method "unencrypted" "none" {}"#));
+    let (envelope, plaintext) = opentofu_state();
+    fixture.write("terraform.tfstate", &envelope);
+
+    let stderr = expect_failure(fixture.run(&["rotate", "terraform.tfstate"]), 3);
+    assert!(
+        stderr.contains("refusing to change who can read"),
+        "{stderr}"
+    );
+    assert_eq!(fixture.text("terraform.tfstate"), envelope);
+
+    expect_success(fixture.run(&["decrypt", "--in-place", "terraform.tfstate"]));
     assert_eq!(fixture.text("terraform.tfstate"), plaintext);
     expect_success(fixture.run(&["inspect", "terraform.tfstate"]));
     let check = fixture.run(&["encrypt", "--check", "terraform.tfstate"]);
