@@ -226,7 +226,9 @@ fn run(context: &Context<'_>, example: &Example) -> Result<Order, Difference> {
     match component.kind() {
         // The mock responds, so the example's attributes choose a response that must be refused.
         PluginKind::KeyProvider if example.fails.is_some() => {
-            let result = component.provide(settings, None);
+            // Unlike `provide`, this does not derive the key, so the host's own refusal of a very
+            // short secret does not pass for the component's.
+            let result = component.decide(settings, None);
             unless_failed("provide", example.fails.as_ref(), result)?;
             Ok(Order::AsListed)
         }

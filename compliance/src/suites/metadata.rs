@@ -74,22 +74,30 @@ fn expect_key(
 
 fn known_keys(context: &Context<'_>) -> CheckResult {
     let is_exercised = Cell::new(false);
-    let (findings, detail) = check(context, MetadataCase::has_known_key, |case, provided| {
+    let (mut findings, detail) = check(context, MetadataCase::has_known_key, |case, provided| {
         let expected = case.decryption_key.as_ref()?;
         // `metadata/valid` reports cases that return no key.
         let actual = provided.ok()?.key;
         is_exercised.set(true);
-
-        let advice = if case.older_version {
-            "; read with the version that the metadata names, not with the newest"
-        } else {
-            ""
-        };
-        (actual != *expected).then(|| (hex::encode(expected) + advice, hex::encode(actual)))
+        (actual != *expected).then(|| (hex::encode(expected), hex::encode(actual)))
     })?;
 
     if findings.is_empty() && !is_exercised.get() {
         return Err(Skip::blocked("no case produced a key to compare"));
+    }
+
+    // If a case of the newest version is wrong too, the version is not the cause.
+    let cases = &context.cases()?.metadata;
+    let is_older = |finding: &Finding| {
+        cases
+            .iter()
+            .any(|case| case.older_version && case.name == finding.case)
+    };
+    if findings.iter().all(is_older) {
+        for finding in &mut findings {
+            finding.expected +=
+                "; read with the version that the metadata names, not with the newest";
+        }
     }
     Ok((findings, detail))
 }

@@ -156,9 +156,15 @@ fn search(context: &Context<'_>, trial: &Trial, channel: Channel) -> Option<Find
         cases.push((format!("{name}, with random secrets"), &run.seen));
     }
 
+    let expected = match channel {
+        Channel::Results => EXPECTED.to_owned(),
+        Channel::Log => {
+            format!("{EXPECTED}; to find the message, look for `[redacted]` with `--log debug`")
+        }
+    };
     cases.into_iter().find_map(|(case, seen)| {
         let leak = seen.leak(context, &public, channel, &excuse)?;
-        Some(Finding::new(case, EXPECTED, leak))
+        Some(Finding::new(case, &expected, leak))
     })
 }
 

@@ -103,6 +103,10 @@ impl KeyProvider for Store {
 
         let secret = match block.variant.as_str() {
             "truncates" => &value.as_bytes()[..16],
+            "binary" => &session.bytes(metadata.version)?,
+            "binary_as_text" => &String::from_utf8_lossy(&session.bytes(metadata.version)?)
+                .into_owned()
+                .into_bytes(),
             "trims" => value.trim().as_bytes(),
             "trims_new_secret" if is_new => value.trim().as_bytes(),
             _ => value.as_bytes(),
@@ -250,12 +254,18 @@ impl<'a> Session<'a> {
         let List { versions } = self.get("versions")?.json()?;
         let mut versions = versions.into_iter().flatten();
         let newest = match self.block.variant.as_str() {
+            "counts_versions" => u32::try_from(versions.count()).ok(),
+            "takes_last" => versions.last(),
             "takes_first" => versions.next(),
             "sorts_as_text" => versions.max_by_key(u32::to_string),
             "defaults_to_1" => versions.max().or(Some(1)),
             _ => versions.max(),
         };
         newest.ok_or_else(|| Error::failure("no versions"))
+    }
+
+    fn bytes(&self, version: u32) -> Result<Vec<u8>, Error> {
+        Ok(self.get(&format!("{version}/bytes"))?.body)
     }
 
     fn item(&self, version: &str) -> Result<Item, Error> {
@@ -282,7 +292,7 @@ impl<'a> Session<'a> {
         if item.hidden && self.block.variant != "takes_placeholder" {
             return Err(Error::failure("the secret is hidden"));
         }
-        if item.value.len() < 16 && self.block.variant != "raw_any_length" {
+        if item.value.len() < 16 && !self.block.variant.ends_with("any_length") {
             return Err(Error::failure("the secret is too short"));
         }
         Ok(item)

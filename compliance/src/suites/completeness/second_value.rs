@@ -10,6 +10,7 @@ use crate::context::Context;
 use crate::generator::TrialBlock;
 use crate::second_value::{second_blocks, second_keys};
 use crate::skip::Skip;
+use crate::subject::Failure;
 use crate::suites::properties::Generated;
 
 const EXPECTED: &str =
@@ -33,7 +34,7 @@ pub(super) fn check(context: &Context<'_>) -> CheckResult {
         if second_keys(context, &main, attribute).next().is_none() {
             missing.push((
                 attribute.name.as_str(),
-                why_no_key(context, &main, attribute),
+                failure_of_case(context, &main, attribute),
             ));
         }
     }
@@ -45,27 +46,29 @@ pub(super) fn check(context: &Context<'_>) -> CheckResult {
         )));
     }
 
-    let findings = missing.iter().map(|(name, actual)| {
-        Finding::new(
-            format!("`{name}`, which is declared in `selects_key`"),
-            EXPECTED,
-            actual,
-        )
+    let findings = missing.iter().map(|(name, failure)| {
+        let case = format!("`{name}`, which is declared in `selects_key`");
+        match failure {
+            Some(failure) => Finding::new(
+                case,
+                format!("{EXPECTED}; if the component's request is wrong, correct that instead"),
+                format!("such a case, but its new key gives {failure}"),
+            ),
+            None => Finding::new(case, EXPECTED, "none"),
+        }
     });
     completed_cases(findings, selecting.len(), "attributes")
 }
 
 /// The failure of the first block with another value, which shows what the mock rejected.
-fn why_no_key(context: &Context<'_>, main: &TrialBlock, attribute: &Attribute) -> String {
-    let failure = second_blocks(context, main, attribute)
-        .first()
-        .and_then(|block| block.settings(context.descriptor().ok()?).ok())
-        .and_then(|settings| context.subject.provide(&settings, None).err());
-
-    match failure {
-        Some(failure) => format!("such a case, but its new key gives {failure}"),
-        None => "none".to_owned(),
-    }
+fn failure_of_case(
+    context: &Context<'_>,
+    main: &TrialBlock,
+    attribute: &Attribute,
+) -> Option<Failure> {
+    let blocks = second_blocks(context, main, attribute);
+    let settings = blocks.first()?.settings(context.descriptor().ok()?).ok()?;
+    context.subject.provide(&settings, None).err()
 }
 
 /// The declaration alone is not enough, because it would then hide what the missing case shows.

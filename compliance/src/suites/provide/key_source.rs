@@ -7,7 +7,10 @@
 //! 1. The service's responses. The check finds the values that the key is [made from](fetched), and
 //!    [counts](byte_count) their bytes that matter, because a provider may use only the first few.
 //! 2. The block's secrets. They change all together, because an envelope may open with any one of them.
+//!
+//! The main block's provider must also keep all bytes of a [binary] secret.
 
+mod binary;
 mod byte_count;
 mod fetched;
 
@@ -25,8 +28,10 @@ use byte_count::ServiceShare;
 pub(super) fn check(context: &Context<'_>) -> CheckResult {
     let (settings, first) = context.request_new_key()?;
     let settings = with_decryption_keys(&settings);
-    match Tracer::new(context).trace(&settings, first.decision.metadata.as_deref())? {
-        Source::Secret(name) => completed([], name),
+    let read = Read::record(context, &settings, first.decision.metadata.as_deref())?;
+
+    match Tracer::new(context).source_of(&read) {
+        Source::Secret(name) => completed(binary::check(&read), name),
         Source::Guessable { expected, actual } => completed([finding(expected, actual)], ""),
     }
 }
@@ -64,28 +69,31 @@ impl<'a> Tracer<'a> {
         metadata: Option<&str>,
     ) -> Result<Source, Skip> {
         let read = Read::record(self.context, settings, metadata)?;
+        Ok(self.source_of(&read))
+    }
 
-        let ServiceShare::TooFew(bytes) = self.share_of_service(&read) else {
-            return Ok(Source::Secret("the service's response"));
+    fn source_of(&mut self, read: &Read<'_>) -> Source {
+        let ServiceShare::TooFew(bytes) = self.share_of_service(read) else {
+            return Source::Secret("the service's response");
         };
         if read.needs_secrets_of_block() {
-            return Ok(Source::Secret("the block's secrets"));
+            return Source::Secret("the block's secrets");
         }
 
         if !read.has_service() {
-            return Ok(Source::Guessable {
+            return Source::Guessable {
                 expected: "a key that is derived from a secret attribute, or encrypted with one",
                 actual: "the same key with other secrets, so the metadata alone gives the key"
                     .to_owned(),
-            });
+            };
         }
-        Ok(Source::Guessable {
+        Source::Guessable {
             expected: "the key that the service returns, or one that is derived from it",
             actual: match bytes {
                 0 => "the same key after the service's response has changed, so the metadata alone gives the key".to_owned(),
                 _ => format!("a key of which the service's response decides only {bytes} of the required {SHORTEST_KEY} bytes"),
             },
-        })
+        }
     }
 
     fn share_of_service(&mut self, read: &Read<'_>) -> ServiceShare {

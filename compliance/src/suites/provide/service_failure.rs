@@ -15,7 +15,7 @@ use crate::service::Variation;
 use crate::skip::Skip;
 use crate::subject::{FailureKind, Provided, Settings};
 
-const EXPECTED: &str = "an error, or the key that the metadata gives while the service works";
+const EXPECTED: &str = "an error, or the key that the metadata gives while the service works; check the status of each response before you use its body";
 
 pub(super) fn check(context: &Context<'_>) -> CheckResult {
     let (settings, first) = context.request_new_key()?;

@@ -39,22 +39,24 @@ fn other_master_key(
         return None;
     }
 
-    let (name, actual) = call.usual.replayed.iter().find_map(|usual| {
-        let name = dropped_selector(selectors, usual, replay)?.attribute;
-        let is_replaced =
-            |request: &ReplayedRequest| !request.has_failed && request.position == usual.position;
-        let actual = if replay.replayed.iter().any(is_replaced) {
-            format!("a key from requests without the block's `{name}`")
-        } else {
-            format!("a key, although no request with the block's `{name}` succeeded")
-        };
-        Some((name, actual))
-    })?;
+    let (usual, name) =
+        call.usual.replayed.iter().find_map(|usual| {
+            Some((usual, dropped_selector(selectors, usual, replay)?.attribute))
+        })?;
+    let case = format!("{}, if {fault}", call.name);
 
+    let mut successful = replay.replayed.iter().filter(|request| !request.has_failed);
+    if !successful.any(|request| request.position == usual.position) {
+        return Some(Finding::new(
+            case,
+            "an error, or a retry; never go on after a request for the key has failed",
+            format!("a key, although no request with the block's `{name}` succeeded"),
+        ));
+    }
     Some(Finding::new(
-        format!("{}, if {fault}", call.name),
+        case,
         format!("an error, or a retry with the block's `{name}`; never fall back to another value"),
-        actual,
+        format!("a key from requests without the block's `{name}`"),
     ))
 }
 

@@ -5,7 +5,8 @@
 //! [older](Versions::older):
 //!
 //! 1. with the mock as it is;
-//! 2. if the versions in a list are renumbered, so that the newest has one digit more;
+//! 2. if the versions in a list are renumbered, so that the newest has one digit more, or an older
+//!    one has been deleted from it;
 //! 3. after a failed request, or a response that lacks something.
 //!
 //! The metadata must also name the version that the key really comes from, even if the service
@@ -26,7 +27,7 @@ use crate::context::Context;
 use crate::generator::unquoted;
 use crate::leak::{contains_whole, contains_word};
 use crate::mutate::{fields, leaves};
-use crate::recording::{Baseline, Observed, ReplayedRequest, RoundTrip, replace_word};
+use crate::recording::{Baseline, Observed, ReplayedRequest, RoundTrip, replace_word, with_body};
 use versions::{Field, Versions};
 
 const NO_FALLBACK: &str = "an error, or a key from the newest version; never fall back to another one, which may have leaked";
@@ -55,6 +56,7 @@ pub(super) fn check(context: &Context<'_>) -> CheckResult {
             .or_else(|| after_failure(context, call, &versions));
         if index == 0 {
             found = found
+                .or_else(|| after_deletion(context, call, &versions))
                 .or_else(|| after_loss(context, main, &versions))
                 .or_else(|| rotation_between_requests(context, main, &versions));
         }
@@ -111,6 +113,58 @@ fn renumbered(context: &Context<'_>, call: &Baseline, versions: &Versions<'_>) -
         );
         Some(Finding::new(case, NEWEST, format!("version {low}")))
     })
+}
+
+/// Turns a list such as `[1, 2]` into `[2]`, as a store does that keeps only its last versions.
+fn after_deletion(
+    context: &Context<'_>,
+    call: &Baseline,
+    versions: &Versions<'_>,
+) -> Option<Finding> {
+    let mut numbers = versions
+        .fields
+        .iter()
+        .filter_map(Field::newest_and_older_number);
+    let (newest, older) = numbers.next()?;
+
+    call.positions().find_map(|position| {
+        let response = &call.recording.responses[position];
+        let mut document = serde_json::from_slice(response.body()).ok()?;
+        delete_version(&mut document, &older.to_string(), &newest.to_string())?;
+        let response = with_body(response, document.to_string().into_bytes());
+
+        let changed = call
+            .recording
+            .with_response(position, response)
+            .replay(context);
+        let case = format!(
+            "{}, if response {} no longer lists version {older}",
+            call.name,
+            position + 1
+        );
+        let expected =
+            "a key from the newest version; take the highest number, not the length of the list";
+        Some(Finding::new(case, expected, versions.older(&changed)?))
+    })
+}
+
+/// Deletes the entry of the `older` version from a list or map that also has one for the `newest`.
+/// Returns that entry.
+fn delete_version(value: &mut Value, older: &str, newest: &str) -> Option<Value> {
+    let has = |entry: &Value, version| contains_word(&entry.to_string(), version);
+    match value {
+        Value::Array(entries) => {
+            let is_older = |entry: &Value| has(entry, older) && !has(entry, newest);
+            let position = entries.iter().position(is_older)?;
+            let has_newest = entries.iter().any(|entry| has(entry, newest));
+            has_newest.then(|| entries.remove(position))
+        }
+        Value::Object(fields) if fields.contains_key(newest) => fields.remove(older),
+        Value::Object(fields) => fields
+            .values_mut()
+            .find_map(|field| delete_version(field, older, newest)),
+        _ => None,
+    }
 }
 
 /// A replay has only the recorded responses. So if the provider sends an unusual request, the call is
