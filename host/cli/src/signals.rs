@@ -1,6 +1,7 @@
 //! Handles the signals that would end the process, and SIGCHLD.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use keyhost_secrets::terminal;
 use parking_lot::Mutex;
@@ -48,8 +49,14 @@ pub(crate) fn keep_exit_statuses() {
     unsafe { libc::signal(libc::SIGCHLD, libc::SIG_DFL) };
 }
 
-/// Deletes temporary secrets before a signal ends the process. Call this once.
+/// Deletes temporary secrets before a signal ends the process.
 pub(crate) fn clean_up_on_exit() -> Result<()> {
+    // A second thread would get each signal too, and end the process while the first defers it.
+    static IS_STARTED: AtomicBool = AtomicBool::new(false);
+    if IS_STARTED.swap(true, Ordering::Relaxed) {
+        return Ok(());
+    }
+
     let mut signals = intercept()?;
     background::start(move || {
         for signal in signals.forever() {

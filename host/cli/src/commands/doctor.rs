@@ -84,6 +84,7 @@ impl Report {
             ..global.clone()
         };
         let is_named = named.is_some();
+        signals::clean_up_on_exit()?;
         let on_disk = global.working_directory();
         let index = on_disk.enter_index(module_of(&path), &path, is_named)?;
         let source = index.as_ref().unwrap_or(&on_disk);

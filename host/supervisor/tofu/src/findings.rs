@@ -52,17 +52,26 @@ const SEARCHES: [fn(&Checkout) -> Vec<Finding>; 6] = [
 const MAXIMUM_NAMES: usize = 8;
 
 /// Everything that a checkout shows to be wrong. The only program that this runs is Git.
-/// `inventory` evaluates the modules' backends.
+/// `inventory` evaluates the modules' backends. If it has scanned the checkout, Terragrunt has shown
+/// which directories have no state of their own, and so need neither a guard nor a line.
 pub fn search(checkout: &Checkout, inventory: &mut Inventory<'_>) -> Vec<Finding> {
     let (found, unlisted) = side_by_side(
         || map_on_cores(&SEARCHES, |search| search(checkout)),
         || lists::search(checkout, inventory),
     );
 
+    let is_cleared = |finding: &Finding| match &finding.detail {
+        Detail::Unguarded(Unguarded::Module(directory) | Unguarded::Stack(directory))
+        | Detail::UnlistedUnit(directory, _) => {
+            inventory.scanned.parts_of_units.contains(directory)
+        }
+        _ => false,
+    };
+
     // Several configurations may share a file.
     let mut findings = Vec::new();
     for finding in found.into_iter().flatten().chain(unlisted) {
-        if !findings.contains(&finding) {
+        if !is_cleared(&finding) && !findings.contains(&finding) {
             findings.push(finding);
         }
     }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use keyhost_config::paths::{canonical, repository};
 
-use super::{Entry, Verdict};
+use super::{Entry, Skipped, Verdict};
 use crate::state_resolution::lookup::Lookup;
 use crate::state_resolution::state_list::{Destination, Record, StateList};
 
@@ -20,6 +20,8 @@ pub(crate) struct Scanned {
     locations: Vec<Destination>,
     /// The absolute directories that have an error or a gap.
     incomplete: BTreeSet<PathBuf>,
+    /// The absolute directories that Terragrunt only builds its units from.
+    pub(crate) parts_of_units: BTreeSet<PathBuf>,
 }
 
 impl Scanned {
@@ -31,6 +33,11 @@ impl Scanned {
         for entry in entries {
             if let Verdict::Covered(location) = &entry.verdict {
                 scanned.locations.push(location.destination());
+            }
+            if let Verdict::Skipped(Skipped::Source | Skipped::Included | Skipped::Template) =
+                entry.verdict
+            {
+                scanned.parts_of_units.insert(canonical(&entry.directory));
             }
             if matches!(entry.verdict, Verdict::Unknown(_)) || !entry.gaps.is_empty() {
                 scanned.incomplete.insert(canonical(&entry.directory));

@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use keyhost::tofu::guard;
+
 use super::World;
 use crate::failure::{Checked, Failure, ensure};
 use crate::files::MAIN;
@@ -20,6 +22,8 @@ impl World {
         ))?;
         let clone = self.sandbox.root.join("clone");
         fs::write(clone.join(&directory).join("main.tf"), MAIN).expect("write a module");
+        let path = clone.join(&directory).join(guard::FILE_NAME);
+        fs::write(path, guard::CONTENTS).expect("write a guard");
 
         self.list(number, module.listing)?;
         self.unexamined += 1;
