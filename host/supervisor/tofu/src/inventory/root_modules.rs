@@ -152,7 +152,11 @@ pub(crate) fn sources(listing: &Listing) -> Vec<Option<PathBuf>> {
         let values = text
             .lines()
             .filter(|line| !line.trim_start().starts_with(['#', '/']))
-            .flat_map(|line| line.split("source").skip(1))
+            // The value may have the word too, as `../resources` does.
+            .flat_map(|line| {
+                let words = line.match_indices("source");
+                words.map(|(start, word)| &line[start + word.len()..])
+            })
             // In JSON, a quotation mark and a colon follow the name.
             .filter_map(|rest| {
                 rest.trim_start_matches([' ', '\t', '"'])
