@@ -25,7 +25,9 @@ class Promise {
 
   /** @type {(value: any) => Promise} */
   static resolve(value) {
-    if (value instanceof Promise && value.constructor === this) return value;
+    // `instanceof` would also accept a proxy, or an object that only has the prototype.
+    const isPromise = Object(value) === value && #state in value;
+    if (isPromise && value.constructor === this) return value;
     return new this((resolve) => resolve(value));
   }
 
@@ -132,6 +134,8 @@ function addMissingMethods(target, source) {
 
 addMissingMethods(Promise, NativePromise);
 addMissingMethods(Promise.prototype, NativePromise.prototype);
+// The bundler renames the class, and some packages recognize a promise by its constructor's name.
+Object.defineProperty(Promise, "name", { value: "Promise" });
 globalThis.Promise = Promise;
 
 // This one always uses the engine's promises, and core-js defines only what is missing.

@@ -48,6 +48,20 @@ export const probes: Record<string, (servers: Servers) => AsyncGenerator<unknown
     yield (await Promise.allSettled([Promise.reject(1), Promise.any([2])])).map(({ status }) => status);
   },
 
+  async *promises() {
+    yield Promise.resolve().constructor.name;
+
+    const imitation = Object.assign(Object.create(Promise.prototype), { then: (resolve: Function) => resolve(1) });
+    yield Promise.resolve(imitation).then((value) => value + 1);
+
+    // These methods are the engine's own, which must work with the SDK's class.
+    const { promise, reject } = Promise.withResolvers();
+    reject("no");
+    const results = [Promise.all([1, "a"]), Promise.any([promise]), Promise.race([promise]), Promise.try(Math.abs, -1)];
+    yield results.map((result) => result instanceof Promise);
+    yield Promise.all(results.map((result) => result.catch((error) => error.errors ?? error)));
+  },
+
   async *requests({ address }) {
     const echo = `${address}/echo`;
     yield json(fetch(`${echo}?a=é#fragment`, { headers: { "X-Api-Key": " key\n", "x-count": 7 as never } }));
