@@ -101,7 +101,7 @@ impl<'a> Context<'a> {
         cases: Option<&'a CaseFile>,
         options: Options,
     ) -> Self {
-        let deadline = Deadline::after(options.time);
+        let deadline = subject.start_test(options.time);
         Self {
             subject,
             options,
@@ -158,9 +158,13 @@ impl<'a> Context<'a> {
         self.allows_gaps && *self.declared() == Declared::default()
     }
 
-    /// Whether the timeout has passed. Long checks test this between calls.
+    /// Whether the timeout has passed. Long checks test this between calls. That of the previous
+    /// release counts too, because its calls fail from then on.
     pub(crate) fn has_timed_out(&self) -> bool {
         self.deadline.has_passed()
+            || self
+                .previous
+                .is_some_and(|previous| previous.context.has_timed_out())
     }
 
     /// Yields `items` until the timeout passes.

@@ -16,6 +16,7 @@ mod kms;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use keyhost_config::Config;
 use keyhost_config::decode::{Decoded, KeySource};
@@ -40,9 +41,11 @@ use keyhost_secrets::crypto::random;
 use keyhost_secrets::secret::{KeyPair, Secret};
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text;
+use parking_lot::Mutex;
 
 use crate::case::example::Example;
 use crate::crashes::Crashes;
+use crate::deadline::Deadline;
 use crate::kms::Exchange;
 use crate::rejection::CallInputs;
 use crate::responder::Responder;
@@ -70,6 +73,8 @@ pub(crate) struct HostedComponent {
     /// Observes the component's HTTP requests, and may respond to them.
     pub(crate) service: Arc<Service>,
     pub(crate) crashes: Arc<Crashes>,
+    /// Set by [`Self::start_test`].
+    deadline: Mutex<Deadline>,
 }
 
 impl HostedComponent {
@@ -113,7 +118,15 @@ impl HostedComponent {
             kms: None,
             service,
             crashes,
+            deadline: Mutex::new(Deadline::after(Duration::MAX)),
         })
+    }
+
+    /// Admits calls for this much `time` from now on.
+    pub(crate) fn start_test(&self, time: Duration) -> Deadline {
+        let deadline = Deadline::after(time);
+        *self.deadline.lock() = deadline;
+        deadline
     }
 
     pub(crate) fn component(&self) -> &Component {
@@ -217,16 +230,22 @@ impl HostedComponent {
         metadata: Option<&str>,
     ) -> Result<HostProvided, Failure> {
         let component = instrumented(component.clone(), observer);
-        let lone = LoneComponent::new(&component, self.descriptor()?);
+        let lone = self.lone(&component)?;
         call(|| lone.provide(&host_settings(settings), metadata))
     }
 
     fn unseeded(&self) -> Result<LoneComponent<'_>, Failure> {
-        Ok(LoneComponent::new(&self.component, self.descriptor()?))
+        self.lone(&self.component)
     }
 
     fn seeded(&self) -> Result<LoneComponent<'_>, Failure> {
-        Ok(LoneComponent::new(&self.seeded, self.descriptor()?))
+        self.lone(&self.seeded)
+    }
+
+    /// Prepares a call, unless the test is over.
+    fn lone<'a>(&'a self, component: &'a Component) -> Result<LoneComponent<'a>, Failure> {
+        self.deadline.lock().admit_call()?;
+        Ok(LoneComponent::new(component, self.descriptor()?))
     }
 
     pub(crate) fn kind(&self) -> PluginKind {
@@ -336,6 +355,19 @@ impl HostedComponent {
         })
     }
 
+    /// Asks a key provider for a new key, and describes the first request that matches no
+    /// `[[service]]` entry.
+    pub(crate) fn unmatched_request(&self, settings: &Settings) -> Option<String> {
+        let service = Arc::new(self.service.for_one_call());
+        let _ = self.request_key(&self.component, &service, settings, None);
+
+        let rejection = service.take_rejection()?;
+        let inputs = CallInputs::new(settings, None, secrets_of_last_call());
+        rejection
+            .is_unmatched
+            .then(|| rejection.describe(&service.url, &inputs))
+    }
+
     /// Asks a credentials helper where the token for a host comes from: `stored`, `configured`,
     /// `fetched` or `unknown`.
     pub(crate) fn answer(&self, settings: &Settings, host: &str) -> Result<String, Failure> {
@@ -372,7 +404,8 @@ impl HostedComponent {
 
         let settings = host_settings(settings);
         let service = Arc::clone(&self.service);
-        HostedEphemeral::new(component, self.descriptor()?, settings, service)
+        let deadline = *self.deadline.lock();
+        HostedEphemeral::new(component, self.descriptor()?, settings, service, deadline)
     }
 }
 

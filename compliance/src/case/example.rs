@@ -63,10 +63,13 @@ impl Example {
             );
         }
 
-        let is_key = self.derives.is_some()
-            || self.exchange.is_some()
-            || (self.fails.is_some() && cases.provide.is_some());
         let is_helper = self.host.is_some() || self.token.is_some() || self.answer.is_some();
+        // Every kind has `fails`, and the file of a helper or lease may have an unused [provide].
+        let refuses_key = self.fails.is_some()
+            && cases.provide.is_some()
+            && !is_helper
+            && cases.ephemeral.is_none();
+        let is_key = self.derives.is_some() || self.exchange.is_some() || refuses_key;
         if is_key && (is_helper || !self.http.is_empty()) {
             return Err("a key provider's example cannot have `host` or `http`");
         }

@@ -377,6 +377,9 @@ impl Call<'_> {
 
     /// Makes one call, charges for it, and records its log.
     fn run<T>(&self, call: impl FnOnce() -> Result<T, CallError>) -> Result<T, Refusal> {
+        let admission = self.probe.deadline.admit_call();
+        admission.map_err(|failure| Refusal::Limit(failure.message))?;
+
         self.probe.spend(1);
         // The log is thread-local, and may still hold the messages of an earlier call.
         hosted::take_log();

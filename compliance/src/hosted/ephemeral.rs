@@ -16,6 +16,7 @@ use keyhost_storage::{Bucket, KEY_LENGTH, MemoryStorage, SealedStorage};
 use serde_json::{Map, Value};
 
 use super::calls::{call, failed};
+use crate::deadline::Deadline;
 use crate::service::{START, Service, Variation};
 use crate::subject::{Failure, FailureKind};
 
@@ -36,6 +37,8 @@ pub(crate) struct HostedEphemeral<'a> {
     bucket: Bucket,
     clock: WallClock,
     service: Arc<Service>,
+    /// It does not apply to `close`, so that no lease stays open on the mock.
+    deadline: Deadline,
     /// The number of the component's requests before this resource's first.
     earlier_requests: u64,
     /// The private states with which a lease may still be open.
@@ -48,6 +51,7 @@ impl<'a> HostedEphemeral<'a> {
         descriptor: &'a Descriptor,
         settings: Settings,
         service: Arc<Service>,
+        deadline: Deadline,
     ) -> Result<Self, Failure> {
         let bucket = temporary_bucket()?;
 
@@ -67,6 +71,7 @@ impl<'a> HostedEphemeral<'a> {
             clock: WallClock::standing(start),
             earlier_requests: service.requests(),
             service,
+            deadline,
             open: RefCell::default(),
         })
     }
@@ -78,6 +83,7 @@ impl<'a> HostedEphemeral<'a> {
     }
 
     pub(crate) fn open(&self) -> Result<Opened, Failure> {
+        self.deadline.admit_call()?;
         let standalone = LoneComponent::new(&self.component, self.descriptor);
         let (outputs, opened) = call(|| standalone.open(&self.settings, self.now()))?;
 
@@ -93,6 +99,7 @@ impl<'a> HostedEphemeral<'a> {
     }
 
     pub(crate) fn renew(&self, private: &str) -> Result<Lease, Failure> {
+        self.deadline.admit_call()?;
         call(|| self.component.renew(private, self.now())).map(|lease| self.lease(lease))
     }
 

@@ -224,12 +224,8 @@ fn run(context: &Context<'_>, example: &Example) -> Result<Order, Difference> {
     // `play` responds from the example's `http` entries. `finish` then reports any request that
     // was unexpected or missing.
     match component.kind() {
-        // The mock responds, so the example's attributes choose a response that must be refused.
         PluginKind::KeyProvider if example.fails.is_some() => {
-            // Unlike `provide`, this does not derive the key, so the host's own refusal of a very
-            // short secret does not pass for the component's.
-            let result = component.decide(settings, None);
-            unless_failed("provide", example.fails.as_ref(), result)?;
+            compare_refusal(context, example, settings)?;
             Ok(Order::AsListed)
         }
         PluginKind::KeyProvider => {
@@ -267,6 +263,27 @@ fn run(context: &Context<'_>, example: &Example) -> Result<Order, Difference> {
 fn invalid(failure: Failure) -> Difference {
     let cause = without_position(&failure).unwrap_or_else(|| failure.to_string());
     Difference::new("a valid block", cause)
+}
+
+/// The mock responds, so the example's attributes choose a response that must give no key.
+fn compare_refusal(
+    context: &Context<'_>,
+    example: &Example,
+    settings: &Settings,
+) -> Result<(), Difference> {
+    // Unlike `provide`, this does not derive the key, so the host's own refusal of a very short
+    // secret does not pass for the component's.
+    let result = context.subject.decide(settings, None);
+    unless_failed("provide", example.fails.as_ref(), result)?;
+
+    // After a typing error, the provider fails without ever seeing the response that it must refuse.
+    match context.subject.unmatched_request(settings) {
+        Some(request) => Err(Difference::new(
+            "a [[service]] entry for each request, even if its status is 404",
+            format!("an error, but {request}"),
+        )),
+        None => Ok(()),
+    }
 }
 
 fn compare_derivations(expected: &[Derivation], actual: &[Kdf]) -> Result<(), Difference> {

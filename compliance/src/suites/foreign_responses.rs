@@ -22,8 +22,17 @@ const MAXIMUM_RESPONSES: usize = 8;
 
 const EXPECTED: &str = "an error; check the response's `content-type`, and that it has the secret";
 
+const NEEDS_EXAMPLE: &str =
+    "not covered: a proxy's page or an empty body; add a successful [[example]] with `http`";
+
 /// At most one finding for each example.
 pub(super) fn findings(context: &Context<'_>) -> Vec<Finding> {
+    // Only the response of an example can be replaced together with its headers.
+    let has_only_mock = context.service.has_mock() && successful_examples(context).next().is_none();
+    if context.uses_network() && has_only_mock {
+        context.note(NEEDS_EXAMPLE);
+    }
+
     successful_examples(context)
         .filter_map(|(example, settings)| first_accepted(context, example, &settings))
         .collect()
