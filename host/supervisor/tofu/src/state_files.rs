@@ -6,6 +6,8 @@
 use std::cell::Cell;
 use std::path::Path;
 
+use keyhost_config::inputs::Inputs;
+use keyhost_config::outline::Outline;
 use keyhost_config::target::TargetName;
 use keyhost_keys::error::{Error, Result, failure};
 use keyhost_keys::key_provider::KeyProviders;
@@ -16,6 +18,7 @@ use keyhost_secrets::message::{Explain, command, message};
 use keyhost_secrets::threads::side_by_side;
 use keyhost_states::envelope::{Contents, Kind, read_without_data};
 use keyhost_states::external_key_provider::metadata::unwrap;
+use keyhost_states::external_key_provider::names;
 use keyhost_team::readers::Readers;
 use zeroize::Zeroizing;
 
@@ -141,8 +144,10 @@ impl<'a> FileKeys<'a> {
         };
 
         let key = self.admit(&encryption, kind, paths, old, None)?;
-        let sealed =
+        let mut sealed =
             encryption.seal_permitted(plaintext, kind, Source::unencrypted(identity), key)?;
+        self.add_metadata_for_block(&encryption, paths, &mut sealed);
+
         let outcome = Outcome {
             is_changed: true,
             ..Outcome::default()
@@ -171,7 +176,9 @@ impl<'a> FileKeys<'a> {
         let after = Readers::of(key.metadata());
 
         let key = self.admit(&encryption, kind, paths, old, Some(key))?;
-        let sealed = encryption.seal_permitted(opened.plaintext, kind, source, key)?;
+        let mut sealed = encryption.seal_permitted(opened.plaintext, kind, source, key)?;
+        self.add_metadata_for_block(&encryption, paths, &mut sealed);
+
         let outcome = Outcome {
             is_changed: matches!(sealed, Sealed::Envelope(_)),
             fallback: opened.by_fallback.then_some(opened.method),
@@ -248,6 +255,30 @@ impl<'a> FileKeys<'a> {
             destination: Destination::File(&file),
         })?;
         Ok(permit.release(take_key()?))
+    }
+
+    /// Keeps a module's state readable for its own `encryption` block. `tofu` gives that block's key
+    /// provider only the metadata that is stored under its name, which the user may have chosen.
+    fn add_metadata_for_block(
+        &self,
+        encryption: &StateEncryption<'_>,
+        paths: FilePaths<'_>,
+        sealed: &mut Sealed,
+    ) {
+        let (Sealed::Envelope(envelope), Some(output)) = (sealed, paths.output) else {
+            return;
+        };
+        let Some(module) = self.command.states().module_of(output) else {
+            return;
+        };
+
+        let agents_key = names::metadata_key(&encryption.target().methods[0].address);
+        if let Some(own) = Outline::read(module, &Inputs::default()).state_provider
+            && own.keyhost_address.is_some()
+            && let Some(copy) = envelope.metadata.get(&agents_key).cloned()
+        {
+            envelope.metadata.entry(own.metadata_key).or_insert(copy);
+        }
     }
 
     /// The encryption for a file's target, and the kind of plaintext to expect. Without `--target`,

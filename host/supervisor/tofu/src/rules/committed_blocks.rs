@@ -19,7 +19,7 @@ use keyhost_secrets::message::{Advice, Message, advice, command, message};
 use keyhost_secrets::shown_text::sanitize;
 
 use super::{KeyRequest, refuse};
-use crate::agent::protocol::{CALL_OPTION, Decryption, Role};
+use crate::agent::protocol::{CALL_OPTION, Decryption, NewPlans, RemoteDefault, Role};
 use crate::agent::run::{Run, Starter};
 use crate::encryption::committed::settings::{Judgement, Settings};
 use crate::state_resolution::survey::Survey;
@@ -115,10 +115,14 @@ fn in_effect(
     let KeyRequest { run, call, .. } = *request;
     match (&call.role, target) {
         // Under `exec`, a block is called for a migration, or for a target that `exec` leaves to it.
-        // The settings then include those of `exec`, whose methods name no key provider.
+        // The settings then include those of `exec`, whose methods name no key provider. If those are
+        // only a probe, every target is left to the block.
         (Role::Block(_), _) => {
             let is_under_exec = tf_encryption(run).is_some_and(|text| text.contains(CALL_OPTION));
-            if is_under_exec && !matches!(first, OwnMethod::Keyhost(_)) {
+            let is_replaced = is_under_exec
+                && settings.is_overridden(target)
+                && !matches!(first, OwnMethod::Keyhost(_));
+            if is_replaced {
                 InEffect::None
             } else {
                 InEffect::All
@@ -126,15 +130,7 @@ fn in_effect(
         }
 
         // The other requests come from the settings of `exec`, and the agent sees only the block.
-        (Role::Write { .. }, TargetName::Remote(label)) => {
-            let is_replaced = run.session.config().has_target(target)
-                || (label.is_empty() && !settings.has_other_keys(target));
-            if settings.declares(target) && !is_replaced && !call.plaintext.is_migration {
-                InEffect::All
-            } else {
-                InEffect::None
-            }
-        }
+        (Role::Write { .. }, _) if is_left_to_block(request, settings, target) => InEffect::All,
         // `exec` requires the key only of a target to which it adds no fallback of its own.
         (
             Role::Write {
@@ -145,6 +141,27 @@ fn in_effect(
         ) if *target == call.target => InEffect::Fallbacks,
         _ => InEffect::None,
     }
+}
+
+/// Whether the block has a target that the settings of `exec` lack. `exec` adds none that the
+/// configuration only implies, if any module of the command has other keys for it.
+fn is_left_to_block(request: &KeyRequest<'_>, settings: &Settings, target: &TargetName) -> bool {
+    let generated = &request.call.plaintext;
+    let is_configured = request.run.session.config().has_target(target);
+
+    let is_omitted = match target {
+        TargetName::Plan => generated.new_plans == NewPlans::Absent,
+        // The states that the module reads may still have the method of the migration.
+        TargetName::Remote(_) if generated.is_migration => false,
+        // Only the calls of a wrapper say that there is no `default`.
+        TargetName::Remote(label) if label.is_empty() => {
+            generated.remote_states == RemoteDefault::Absent
+                || (!is_configured && settings.has_other_keys(target))
+        }
+        TargetName::Remote(_) => !is_configured,
+        _ => false,
+    };
+    is_omitted && settings.declares(target)
 }
 
 /// Describes a `first` method with which the command would write, if it is known to differ from the
@@ -225,7 +242,7 @@ fn way_forward(run: &Run, settings: &Settings) -> Advice {
             command!("init --print env")
         );
     }
-    if settings.is_standalone() {
+    if settings.can_be_regenerated() {
         return advice!(
             "regenerate the `encryption` block with `{}`",
             command!("init --print hcl")

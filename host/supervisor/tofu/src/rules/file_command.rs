@@ -61,7 +61,7 @@ impl<'a> FileCommand<'a> {
     }
 
     /// Finds the module whose state one of the command's files is.
-    pub(super) fn states(&self) -> &StatePaths {
+    pub(crate) fn states(&self) -> &StatePaths {
         self.states.get_or_init(|| {
             let mut files = self.options.inputs.to_vec();
             files.extend(self.options.output.map(Path::to_owned));

@@ -7,6 +7,7 @@ use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
 use keyhost_config::reference::Address;
 use keyhost_keys::error::{Result, UnitError};
+use keyhost_secrets::message::{advice, command};
 use keyhost_secrets::shown_text::sanitize;
 
 use super::KeyRequest;
@@ -35,7 +36,7 @@ pub(super) fn check(write: &Write<'_>) -> Result<()> {
         Destination::File(file) if !file.command.options.names_config => {
             let output = file.paths.output;
             match output.and_then(|output| file.command.states().owners(output).next()) {
-                Some((site, _)) => check_block(site, provider, None, |_| false),
+                Some((site, _)) => check_file(site, provider),
                 None => Ok(()),
             }
         }
@@ -60,6 +61,18 @@ fn check_generated_settings(request: &KeyRequest<'_>, provider: &Address) -> Res
         own
     };
     check_unit(&request.run.unit, provider, Some(keys))
+}
+
+/// `keyhost state` has no `--migrate-from`, so its advice leaves that out.
+fn check_file(site: &Site, provider: &Address) -> Result<()> {
+    check_block(site, provider, None, |_| false).map_err(|error| {
+        error.reworded(|message| {
+            message.without_help().help(advice!(
+                "delete that block, or regenerate it with `{}`",
+                command!("init --print hcl")
+            ))
+        })
+    })
 }
 
 /// Only a local state needs checking for a key provider of OpenTofu. In any other backend, keyhost

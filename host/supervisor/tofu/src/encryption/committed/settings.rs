@@ -63,6 +63,21 @@ impl Settings {
         !matches!(state, None | Some([OwnMethod::Undeclared, ..]))
     }
 
+    /// Whether a generated block could take this one's place. One that encrypts the state with a key
+    /// from elsewhere may have the only means to decrypt it.
+    pub(crate) fn can_be_regenerated(&self) -> bool {
+        let state = methods_of(&self.block, &TargetName::State);
+        matches!(
+            state,
+            Some([OwnMethod::Keyhost(_) | OwnMethod::Unencrypted, ..])
+        )
+    }
+
+    /// Whether `TF_ENCRYPTION` gives a target other methods than the block alone does.
+    pub(crate) fn is_overridden(&self, target: &TargetName) -> bool {
+        tried_methods(&self.block, target) != tried_methods(&self.merged, target)
+    }
+
     pub(crate) fn declares(&self, target: &TargetName) -> bool {
         methods_of(&self.merged, target).is_some()
     }
@@ -84,26 +99,13 @@ impl Settings {
         targets
     }
 
-    /// The methods that `tofu` tries for a target. A missing one is unencrypted, unless it is a remote
-    /// state and there is a default.
-    fn methods(&self, target: &TargetName) -> &[OwnMethod] {
-        let declared = |target| methods_of(&self.merged, target);
-        let methods = match target {
-            // A module may have a block only for other data, which says nothing about its state.
-            TargetName::State => return declared(target).unwrap_or_default(),
-            TargetName::Remote(_) => declared(target).or(methods_of(&self.merged, &REMOTE_DEFAULT)),
-            _ => declared(target),
-        };
-        methods.unwrap_or(&[OwnMethod::Unencrypted])
-    }
-
     /// Judges each method that `tofu` tries for a target, starting with the one that encrypts.
     pub(crate) fn judge(
         &self,
         providers: &KeyProviders<'_>,
         target: &TargetName,
     ) -> Vec<(&OwnMethod, Judgement)> {
-        let methods = self.methods(target);
+        let methods = tried_methods(&self.merged, target);
         let judge = |index: usize| {
             let judgement = judge_method(providers, target, &methods[index]);
             if self.excuses(target, index, judgement) {
@@ -120,7 +122,7 @@ impl Settings {
         if !matches!(target, TargetName::Remote(_)) {
             return false;
         }
-        let methods = self.methods(target);
+        let methods = tried_methods(&self.merged, target);
         let is_first_key = has_first_key(methods, index);
 
         // The user wrote this target, and chooses its first method as freely as in the configuration.
@@ -136,6 +138,19 @@ impl Settings {
         // their passphrase: people outside the team write that state anyway.
         judgement == Judgement::Unrecognized && (is_first_key || methods[0] == OwnMethod::Other)
     }
+}
+
+/// The methods that `tofu` tries for a target. A missing one is unencrypted, unless it is a remote
+/// state and there is a default.
+fn tried_methods<'a>(outline: &'a Outline, target: &TargetName) -> &'a [OwnMethod] {
+    let declared = methods_of(outline, target);
+    let methods = match target {
+        // A module may have a block only for other data, which says nothing about its state.
+        TargetName::State => return declared.unwrap_or_default(),
+        TargetName::Remote(_) => declared.or(methods_of(outline, &REMOTE_DEFAULT)),
+        _ => declared,
+    };
+    methods.unwrap_or(&[OwnMethod::Unencrypted])
 }
 
 /// Whether the method at `index` is the first, or repeats its key. A generated block repeats a
