@@ -127,6 +127,15 @@ impl<'a> Write<'a> {
         }
     }
 
+    /// Whether the configured secrets have decrypted the old data, so that it gets no new passphrase.
+    /// Its readers may still change.
+    pub(super) fn keeps_secrets(&self) -> bool {
+        let Old::Encrypted { key, .. } = self.old else {
+            return false;
+        };
+        key == OldKey::Configured && !self.providers.has_recovery_identity()
+    }
+
     /// The metadata of the new key, which is empty unless that is a [`New::Key`].
     pub(super) fn new_metadata(&self) -> Result<StoredMetadata> {
         let New::Key(address) = &self.new else {

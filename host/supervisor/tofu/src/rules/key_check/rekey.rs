@@ -50,8 +50,10 @@ fn doubts(write: &Write<'_>, state: &RekeyedState<'_>) -> Result<Doubts> {
     };
     doubts.add_rewrite(&apply.comparison, apply.tofu(), &apply.addresses, &rewrite);
 
-    let has_old_passphrase = module.runner.agent().options.old_secrets.is_some();
-    let uses_check = needs_passphrase_check(write, has_old_passphrase);
-    doubts.add_passphrases(write.providers, &apply.addresses, uses_check)?;
+    if !write.keeps_secrets() {
+        let has_old_passphrase = module.runner.agent().options.old_secrets.is_some();
+        let uses_check = needs_passphrase_check(write, has_old_passphrase);
+        doubts.add_passphrases(write.providers, &apply.addresses, uses_check)?;
+    }
     Ok(doubts)
 }

@@ -27,7 +27,9 @@ pub(crate) fn check_key(write: &Write<'_>, file: &StateFile<'_>) -> Result<()> {
         Some((output, module)) => doubts_about_state(write, file, output, module),
         None => Doubts::default(),
     };
-    if let New::Key(address) = &write.new {
+    if let New::Key(address) = &write.new
+        && !write.keeps_secrets()
+    {
         let uses_check = needs_passphrase_check(write, file.command.options.old_secrets.is_some());
         doubts.add_passphrases(write.providers, slice::from_ref(address), uses_check)?;
     }
