@@ -73,8 +73,8 @@ impl Global {
         })
     }
 
-    /// Like [`Self::load_config_without_state`], for shell completion, which must neither print
-    /// anything nor read standard input.
+    /// Like [`Self::load_config_without_state`], for a caller such as shell completion, which must
+    /// neither print anything nor read standard input.
     pub(crate) fn load_config_silently(&self) -> Option<Config> {
         let path = self.find_config(Path::new("")).ok()?;
         if files::is_standard_stream(&path) {

@@ -1,12 +1,12 @@
 //! `keyhost init`: sets up encryption for a directory, and prints the next steps.
 //!
-//! It writes a `keyhost.hcl`, a passphrase file if that needs one, its [`check`], and the [`guard`] files, which
-//! make `tofu` fail when it runs without keyhost. `--print` only prints settings for `tofu`.
+//! It writes a `keyhost.hcl`, a passphrase file if that needs one, its [`check`], and the [`guard`]
+//! files, which make `tofu` fail when it runs without keyhost. `--print` only prints settings for `tofu`.
 //!
 //! A new key would not decrypt existing states, so `init` must not replace a key by accident. It writes one
 //! only in the last [`Case`], and refuses even then if the directory seems to have had a key.
 
-mod check;
+pub(super) mod check;
 pub(super) mod gitignore;
 pub(super) mod guard;
 pub(super) mod lists;

@@ -14,6 +14,7 @@ use keyhost_tofu::findings::CheckingCommand;
 use keyhost_tofu::inventory::{Inventory, in_workspace, list_together};
 use keyhost_tofu::team_commands::unlocated_lines;
 
+use super::init::check;
 use crate::cli::{Global, Rekey};
 use crate::error::{Result, bail};
 use crate::{advice, error, modules};
@@ -76,7 +77,12 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> Result<()> {
         unlocated_lines(&inventory, report.may_have_state())
     };
     let errors = report.finish(unlocated, gaps.errors);
-    error::fail_if_any(&errors)
+    error::fail_if_any(&errors)?;
+
+    if command.dry_run || command.migrate_to.is_some() {
+        return Ok(());
+    }
+    check::replace_outdated(global)
 }
 
 fn inventory<'a>(global: &'a Global, command: &Rekey) -> Result<Inventory<'a>> {

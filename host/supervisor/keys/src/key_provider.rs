@@ -58,7 +58,7 @@ pub struct KeyProviders<'a> {
     recovery_identity: Option<RecoveryIdentity>,
     /// For each provider, the result of [`odd_passphrase`]'s check.
     odd_passphrases: Memo<Address, Option<Message>>,
-    /// For each provider, the result of its test against the [`passphrase_check`].
+    /// For each provider, the result of an embedder's test against the [`passphrase_check`].
     unmatched_passphrases: Memo<Address, Option<Message>>,
     /// The providers whose check has been updated for a new passphrase.
     updated_checks: Memo<Address, ()>,

@@ -7,16 +7,19 @@
 //! passphrase *matches* if it gives the same hash for that metadata. The key comes from the same slow
 //! derivation as a state's, so the check is no faster way to test a guess. It never encrypts anything.
 //!
-//! The check speaks only of the provider that it names. `docs/reference/formats.md` specifies the file.
+//! The check speaks only of the provider that it names. It is *outdated* once the states have another
+//! provider, which it does not protect, or other costs, which may make it the cheaper one to guess against.
+//! `init` and `rekey` then replace it. `docs/reference/formats.md` specifies the file.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::slice;
+use std::{fs, slice};
 
 use keyhost_config::paths::{canonical, shown};
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
+use keyhost_providers::costs;
 use keyhost_providers::metadata::StoredMetadata;
 use keyhost_secrets::message::{Message, Rule, command, message};
 use keyhost_secrets::secret::Secret;
@@ -77,10 +80,11 @@ impl Check {
 /// What a check says about a provider's passphrase.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Verdict {
-    /// There is no check, or it is for another provider.
+    /// There is no check, or it is for another of the configuration's providers.
     Unchecked,
     Matches,
     Differs,
+    /// The check cannot be read, or the configuration cannot derive its key.
     Damaged,
 }
 
@@ -88,45 +92,40 @@ enum Verdict {
 impl KeyProviders<'_> {
     /// Describes why the provider's passphrase may not be the team's, by the checkout's check or the
     /// default branch's. This derives a key and asks the remote, so call it only before a write that no
-    /// state has confirmed.
+    /// state has confirmed. It is not cached, because either check may change while an agent runs.
     pub fn unmatched_passphrase(&self, address: &Address) -> Result<Option<Message>> {
         let Some(path) = self.check_path().filter(|_| self.can_have_check(address)) else {
             return Ok(None);
         };
 
-        self.unmatched_passphrases.get_or_try_insert(address, || {
-            match self.verdict_of_file(address, &path)? {
-                Verdict::Differs => return Ok(Some(mismatch(&path))),
-                Verdict::Damaged => return Ok(Some(damage(&path))),
-                Verdict::Matches | Verdict::Unchecked => {}
-            }
+        match self.verdict_of_file(address, &path)? {
+            Verdict::Differs => return Ok(Some(mismatch(&path))),
+            Verdict::Damaged => return Ok(Some(damage(&path))),
+            Verdict::Matches | Verdict::Unchecked => {}
+        }
 
-            // The derivation is cached, so a branch with the same file costs no second one.
-            let differs =
-                |bytes: &[u8]| matches!(self.verdict(address, bytes), Ok(Verdict::Differs));
-            Ok(outdated_passphrase(&path, differs).map(Outdated::into_message))
-        })
+        // The derivation is cached, so a branch with the same file costs no second one.
+        let differs = |bytes: &[u8]| matches!(self.verdict(address, bytes), Ok(Verdict::Differs));
+        Ok(outdated_passphrase(&path, differs).map(Outdated::into_message))
     }
 
-    /// Call this before the provider's key protects data that does not have it yet.
-    pub fn refuse_unmatched_passphrase(&self, address: &Address) -> Result<()> {
-        let refusal = self.unmatched_passphrase(address)?;
+    /// Call this before the provider's key protects data that does not have it yet. An embedder may
+    /// encrypt many files, so the test is made once.
+    pub(crate) fn refuse_unmatched_passphrase(&self, address: &Address) -> Result<()> {
+        let refusal = self
+            .unmatched_passphrases
+            .get_or_try_insert(address, || self.unmatched_passphrase(address))?;
         refusal.map_or(Ok(()), |refusal| Err(failure(refusal)))
     }
 
-    /// The provider of states, if one variable has the passphrase of them all, and that has no check.
-    pub fn provider_without_check(&self) -> Option<Address> {
+    /// The provider of states, if one variable has the passphrase of them all, and its check is missing
+    /// or outdated. A damaged check is left for the user to restore.
+    pub fn provider_that_needs_check(&self) -> Option<Address> {
         let address = self.writer_of(&TargetName::State)?;
         let path = self
             .check_path()
             .filter(|_| self.can_have_check(&address))?;
-
-        // A damaged check is left for the user to restore.
-        let is_for_other_provider = |check: Check| check.provider != address.to_string();
-        let is_needed = match file::read(&path, MAXIMUM_SIZE) {
-            Ok(bytes) => Check::parse(&bytes).is_some_and(is_for_other_provider),
-            Err(error) => error.kind() == io::ErrorKind::NotFound,
-        };
+        let is_needed = !path.exists() || self.has_outdated_check();
 
         let config = self.config();
         let selection = self.selection(slice::from_ref(&address));
@@ -136,6 +135,28 @@ impl KeyProviders<'_> {
         let is_same_everywhere = !config.depends_on_location() && !config.depends_on_workspace();
         let is_passphrase = self.key_variables(&address).contains(variable);
         (is_needed && is_same_everywhere && is_passphrase).then_some(address)
+    }
+
+    /// Whether the check has another provider or other costs than a new state. This needs no secret.
+    pub fn has_outdated_check(&self) -> bool {
+        let check = self
+            .check_path()
+            .and_then(|path| Check::parse(&file::read(&path, MAXIMUM_SIZE).ok()?));
+        let Some((check, address)) = check.zip(self.writer_of(&TargetName::State)) else {
+            return false;
+        };
+
+        check.provider != address.to_string()
+            || costs::of_recipes(self, &address, &check.stored_metadata())
+                .is_ok_and(|differences| !differences.is_empty())
+    }
+
+    /// Whether the checkout has a check of this provider, which the passphrase does not match.
+    pub fn contradicts_check(&self, address: &Address) -> Result<bool> {
+        match self.check_path() {
+            Some(path) => Ok(self.verdict_of_file(address, &path)? == Verdict::Differs),
+            None => Ok(false),
+        }
     }
 
     /// Derives a check from the passphrase that this process has for states.
@@ -165,7 +186,15 @@ impl KeyProviders<'_> {
     pub fn save_passphrase_check(&self, check: &Check) -> Result<PathBuf> {
         let path = self.check_path().ok_or_else(no_state)?;
         let content = |file: &mut dyn Write| file.write_all(check.to_text().as_bytes());
-        replace(&path, &content, Access::Kept(0o644)).map_err(|error| {
+        let write = || {
+            // A link may have come with the repository, and lead to any of the user's files.
+            if path.is_symlink() {
+                fs::remove_file(&path)?;
+            }
+            replace(&path, &content, Access::Kept(0o644))
+        };
+
+        write().map_err(|error| {
             failure(message!(
                 "{} cannot be written",
                 shown(&path),
@@ -185,9 +214,7 @@ impl KeyProviders<'_> {
 
         // Several threads may be moving states.
         self.updated_checks.get_or_try_insert(&address, || {
-            if self.can_have_check(&address)
-                && self.verdict_of_file(&address, &path)? == Verdict::Differs
-            {
+            if self.can_have_check(&address) && self.contradicts_check(&address)? {
                 self.save_passphrase_check(&self.new_passphrase_check()?)?;
                 let change = format!("updated {} for the new passphrase: commit it", shown(&path));
                 self.user().callbacks.announce_change(&change);
@@ -223,7 +250,15 @@ impl KeyProviders<'_> {
             return Ok(Verdict::Damaged);
         };
         if check.provider != address.to_string() {
-            return Ok(Verdict::Unchecked);
+            // Plans and fallbacks may have other providers. But if the check's provider was renamed or
+            // replaced, ignoring the check would silently accept any passphrase.
+            let mut declared = self.config().addresses(address.plugin());
+            let is_declared = declared.any(|block| block.to_string() == check.provider);
+            return Ok(if is_declared {
+                Verdict::Unchecked
+            } else {
+                Verdict::Damaged
+            });
         }
 
         // A passphrase that is unavailable has its own error. Any later one is about the metadata.
