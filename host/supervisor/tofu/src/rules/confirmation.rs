@@ -20,7 +20,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::KeyRequest;
-use super::write::{Old, OldKey, Write};
 use crate::agent::protocol::DecryptionKeys;
 use crate::state_resolution::effects::StateWrite;
 use crate::state_resolution::resolver::file_metadata;
@@ -45,20 +44,6 @@ pub(super) fn is_confirmed(request: &KeyRequest<'_>, addresses: &[Address]) -> b
         && reads_with_own_keys
         && stays_in_place(request)
         && stored_metadata(request).is_some_and(|stored| run.providers().keeps_key_of(&stored))
-}
-
-/// Whether `rekey` or `keyhost state` must test the passphrase against `keyhost.check`. Data that it has
-/// decrypted confirms it, and with `--old-passphrase`, the user is replacing that check.
-pub(super) fn needs_passphrase_check(write: &Write<'_>, has_old_passphrase: bool) -> bool {
-    let has_key = matches!(
-        write.old,
-        Old::Encrypted {
-            key: OldKey::Configured,
-            ..
-        }
-    );
-    let is_confirmed = has_key && !write.providers.has_recovery_identity();
-    !is_confirmed && !has_old_passphrase
 }
 
 /// Most backends create an empty state when a command such as `plan` opens a missing one, and that state

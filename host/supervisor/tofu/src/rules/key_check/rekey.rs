@@ -14,7 +14,6 @@ use super::doubts::{Doubts, Rewrite};
 use super::proof::{self, Proof};
 use super::usual_apply::{UsualApply, environment_in};
 use super::verdict::{Action, judge_without_plan};
-use crate::rules::confirmation::needs_passphrase_check;
 use crate::rules::write::{New, RekeyMode, RekeyedState, Write};
 
 pub(crate) fn check_key(write: &Write<'_>, state: &RekeyedState<'_>) -> Result<()> {
@@ -51,8 +50,8 @@ fn doubts(write: &Write<'_>, state: &RekeyedState<'_>) -> Result<Doubts> {
     doubts.add_rewrite(&apply.comparison, apply.tofu(), &apply.addresses, &rewrite);
 
     if !write.keeps_secrets() {
-        let has_old_passphrase = module.runner.agent().options.old_secrets.is_some();
-        let uses_check = needs_passphrase_check(write, has_old_passphrase);
+        // With `--old-passphrase`, the user is replacing `keyhost.check`.
+        let uses_check = module.runner.agent().options.old_secrets.is_none();
         doubts.add_passphrases(write.providers, &apply.addresses, uses_check)?;
     }
     Ok(doubts)

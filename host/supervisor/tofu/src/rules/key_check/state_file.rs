@@ -13,7 +13,6 @@ use super::proof;
 use super::usual_apply::UsualApply;
 use super::verdict::{Action, judge_without_plan};
 use crate::agent::difference::Comparison;
-use crate::rules::confirmation::needs_passphrase_check;
 use crate::rules::write::{New, StateFile, Write};
 use crate::runner::module::Coverage;
 use crate::state_resolution::environment::Environment;
@@ -30,7 +29,8 @@ pub(crate) fn check_key(write: &Write<'_>, file: &StateFile<'_>) -> Result<()> {
     if let New::Key(address) = &write.new
         && !write.keeps_secrets()
     {
-        let uses_check = needs_passphrase_check(write, file.command.options.old_secrets.is_some());
+        // With `--old-passphrase`, the user is replacing `keyhost.check`.
+        let uses_check = file.command.options.old_secrets.is_none();
         doubts.add_passphrases(write.providers, slice::from_ref(address), uses_check)?;
     }
     // The proof may have to decrypt the file that is replaced, which is worth it only for a doubt.
