@@ -9,7 +9,7 @@
 
 mod dependent_settings;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
 use std::path::{Path, PathBuf};
 
@@ -20,13 +20,15 @@ use hcl_edit::visit::{self, Visit};
 use crate::load::paths::{canonical, repository};
 use crate::load::read::read;
 use crate::parse::document::{Block, Body};
-use crate::parse::layout::Layout;
+use crate::parse::layout::{Layout, TERRAGRUNT_FILE};
 use crate::parse::native;
+use crate::parse::syntax::Syntax;
 use crate::source::Source;
 
 pub use dependent_settings::{SettingPath, dependent_settings};
 
 const UNIT_FILE: &str = "terragrunt.hcl";
+const JSON_UNIT_FILE: &str = "terragrunt.hcl.json";
 
 /// A stack generates this file beside a unit, and Terragrunt merges it without an `include` block.
 pub const AUTOINCLUDE_FILE: &str = "terragrunt.autoinclude.hcl";
@@ -67,24 +69,30 @@ pub fn count_dependencies(path: &Path) -> Option<usize> {
 /// Whether the unit in the absolute `directory` has a `dependency` block, in its own file or in one
 /// that it includes or reads. It may have one in a file that cannot be found without evaluating.
 pub fn may_have_dependencies(directory: &Path) -> bool {
-    files_of_unit(directory).iter().any(|file| {
-        let body = file.body.as_ref();
-        body.is_none_or(|body| body.blocks("dependency").next().is_some())
-    })
+    files_of_unit(directory, &Includes::new())
+        .iter()
+        .any(|file| {
+            let body = file.body.as_ref();
+            body.is_none_or(|body| body.blocks("dependency").next().is_some())
+        })
 }
+
+/// The files that a unit includes, by the labels of its blocks, as `terragrunt find` reports them.
+/// A relative path starts in the unit.
+pub type Includes = BTreeMap<String, PathBuf>;
 
 /// A file that Terragrunt evaluates for a unit.
 struct UnitFile {
     /// `None` if it cannot be parsed, or cannot be found without evaluating.
     body: Option<Body>,
-    /// Whether it is the unit's `terragrunt.hcl`, which no other of the files can refer to.
+    /// Whether it is the unit's own file, which no other of the files can refer to.
     is_own: bool,
     /// Whether its settings become the unit's. Otherwise `read_terragrunt_config` returns them.
     is_merged: bool,
 }
 
 /// The files of the unit in the absolute `directory`, and all that those include or read.
-fn files_of_unit(directory: &Path) -> Vec<UnitFile> {
+fn files_of_unit(directory: &Path, evaluated: &Includes) -> Vec<UnitFile> {
     struct Pending {
         path: Option<PathBuf>,
         /// The directory in which its paths start.
@@ -92,8 +100,9 @@ fn files_of_unit(directory: &Path) -> Vec<UnitFile> {
         is_merged: bool,
     }
 
+    let own = unit_file(directory);
     let autoinclude = Some(directory.join(AUTOINCLUDE_FILE)).filter(|path| path.exists());
-    let mut pending: Vec<_> = iter::once(directory.join(UNIT_FILE))
+    let mut pending: Vec<_> = iter::once(own.clone())
         .chain(autoinclude)
         .map(|path| Pending {
             path: Some(path),
@@ -114,13 +123,19 @@ fn files_of_unit(directory: &Path) -> Vec<UnitFile> {
             continue;
         }
 
+        let is_own = path.as_ref() == Some(&own);
         let body = path.as_deref().and_then(parse_file);
         if let Some(body) = &body {
-            pending.extend(includes(body, &start).map(|path| Pending {
-                path,
-                start: start.clone(),
-                is_merged,
-            }));
+            for block in body.blocks("include") {
+                let label = block.labels.first().map_or("", String::as_str);
+                let known = evaluated.get(label).filter(|_| is_own);
+                let known = known.map(|path| directory.join(path));
+                pending.push(Pending {
+                    path: known.or_else(|| include_path(block, &start)),
+                    start: start.clone(),
+                    is_merged,
+                });
+            }
             pending.extend(read_configs(body, &start).into_iter().map(|path| {
                 Pending {
                     start: path
@@ -133,7 +148,6 @@ fn files_of_unit(directory: &Path) -> Vec<UnitFile> {
                 }
             }));
         }
-        let is_own = path == Some(directory.join(UNIT_FILE));
         files.push(UnitFile {
             body,
             is_own,
@@ -151,7 +165,9 @@ pub fn merged_into_stack(stack: &Path) -> Option<Vec<PathBuf>> {
     let mut files = Vec::new();
     if source.text().contains("include") {
         let body = native::parse(&source, Layout::unknown()).ok()?;
-        files = includes(&body, stack.parent()?).collect::<Option<_>>()?;
+        for block in body.blocks("include") {
+            files.push(include_path(block, stack.parent()?)?);
+        }
     }
 
     let autoinclude = stack.with_file_name(STACK_AUTOINCLUDE_FILE);
@@ -197,28 +213,36 @@ pub fn resolve_path(directory: &Path, template: &str) -> Option<PathBuf> {
 
 /// A unit's file, and then those that it includes by name, and merges.
 fn with_included(directory: &Path) -> Option<Vec<Body>> {
-    let unit = parse_file(&directory.join(UNIT_FILE))?;
+    let unit = parse_file(&unit_file(directory))?;
     let included: Vec<Body> = unit
         .blocks("include")
         .filter(|block| {
             let strategy = block.body.attribute("merge_strategy");
             strategy.is_none_or(|it| it.value.expression.as_str() != Some("no_merge"))
         })
-        .filter_map(|block| block.body.attribute("path"))
-        .filter_map(|path| included_file(directory, &path.value.expression))
+        .filter_map(|block| include_path(block, directory))
         .filter_map(|path| parse_file(&path))
         .collect();
     Some(iter::once(unit).chain(included).collect())
 }
 
-fn parse_file(path: &Path) -> Option<Body> {
-    native::parse(&read(path).ok()?, Layout::unknown()).ok()
+/// If a unit has both files, Terragrunt ignores the one in JSON.
+fn unit_file(directory: &Path) -> PathBuf {
+    let native = directory.join(UNIT_FILE);
+    if native.exists() {
+        native
+    } else {
+        directory.join(JSON_UNIT_FILE)
+    }
 }
 
-/// The file of each `include` block, or `None` for a path that needs evaluating.
-fn includes(body: &Body, directory: &Path) -> impl Iterator<Item = Option<PathBuf>> {
-    body.blocks("include")
-        .map(move |block| included_file(directory, &block.body.attribute("path")?.value.expression))
+fn parse_file(path: &Path) -> Option<Body> {
+    Syntax::of(path).parse_unchecked(&read(path).ok()?, &TERRAGRUNT_FILE)
+}
+
+/// The file of an `include` block, or `None` for a path that needs evaluating.
+fn include_path(block: &Block, directory: &Path) -> Option<PathBuf> {
+    included_file(directory, &block.body.attribute("path")?.value.expression)
 }
 
 /// The file of each call of `read_terragrunt_config`, or `None` for a path that needs evaluating.

@@ -99,6 +99,24 @@ pub(crate) static REQUIREMENTS_FILE: Layout = Layout {
     ],
 };
 
+/// A Terragrunt unit's file, or one that it includes or reads.
+pub(crate) static TERRAGRUNT_FILE: Layout = Layout {
+    attributes: Attributes::Any,
+    blocks: &[
+        block("dependency", &["name"], false, &ATTRIBUTES),
+        block("generate", &["name"], false, &ATTRIBUTES),
+        block("include", &["name"], false, &ATTRIBUTES),
+        block("locals", &[], false, &ATTRIBUTES),
+        block("remote_state", &[], false, &ATTRIBUTES),
+        block("terraform", &[], false, &TERRAGRUNT_TERRAFORM),
+    ],
+};
+
+static TERRAGRUNT_TERRAFORM: Layout = Layout {
+    attributes: Attributes::Any,
+    blocks: &[block("extra_arguments", &["name"], false, &ATTRIBUTES)],
+};
+
 static LANGUAGE: Layout = Layout {
     attributes: Attributes::Only(&[]),
     blocks: &[block("compatible_with", &[], false, &COMPATIBLE_WITH)],

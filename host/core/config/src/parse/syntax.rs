@@ -40,6 +40,14 @@ impl Syntax {
         self.parse_selected(source, layout, &|_| true)
     }
 
+    /// Parses another program's file, which may have more blocks than `layout`.
+    pub(crate) fn parse_unchecked(self, source: &Source, layout: &Layout) -> Option<Body> {
+        match self {
+            Self::Hcl => native::parse(source, Layout::unknown()).ok(),
+            Self::Json => json::parse(source, layout, &|_| true).ok(),
+        }
+    }
+
     /// Like [`Self::parse`], but only the attributes that are wanted get their values. The parser
     /// takes quadratic time for an object, and a variables file may have a large one for the module.
     pub(crate) fn parse_selected(

@@ -20,7 +20,7 @@ use std::path::Path;
 use hcl_edit::expr::{Expression, ObjectKey, TraversalOperator};
 use hcl_edit::visit::{self, Visit};
 
-use super::files_of_unit;
+use super::{Includes, files_of_unit};
 use crate::parse::document::Body;
 
 /// The names of the blocks, labels, attributes and keys that lead to a setting. It stands for
@@ -28,9 +28,10 @@ use crate::parse::document::Body;
 pub type SettingPath = Vec<String>;
 
 /// The settings of the unit in the absolute `directory` that may have the output of a dependency.
-/// Returns `None` if a file that the unit includes cannot be parsed, or found without evaluating.
-pub fn dependent_settings(directory: &Path) -> Option<BTreeSet<SettingPath>> {
-    let files = files_of_unit(directory);
+/// Returns `None` if a file that the unit includes cannot be parsed, or if its path needs
+/// evaluating and is not among the `evaluated`.
+pub fn dependent_settings(directory: &Path, evaluated: &Includes) -> Option<BTreeSet<SettingPath>> {
+    let files = files_of_unit(directory, evaluated);
     let mut names = BTreeSet::from(["dependency".to_owned()]);
 
     // Each round follows the outputs through one more name.
@@ -147,7 +148,7 @@ impl Visit for NameSearch<'_> {
 mod tests {
     use std::fs;
 
-    use super::dependent_settings;
+    use super::{Includes, dependent_settings};
 
     const INCLUDE: &str = "include \"root\" { path = find_in_parent_folders(\"root.hcl\") }\n";
     const READ: &str = "read_terragrunt_config(\"../root.hcl\")";
@@ -160,7 +161,7 @@ mod tests {
         fs::write(directory.join("terragrunt.hcl"), unit).expect("written");
         fs::write(top.path().join("root.hcl"), root).expect("written");
 
-        let paths = dependent_settings(&directory)?;
+        let paths = dependent_settings(&directory, &Includes::new())?;
         Some(Vec::from_iter(paths.iter().map(|path| path.join("."))).join(" "))
     }
 

@@ -10,7 +10,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use keyhost_config::paths::canonical;
-use keyhost_config::terragrunt::dependent_settings;
+use keyhost_config::terragrunt::{Includes, dependent_settings};
 use keyhost_keys::error::tofu::temporary_failure;
 use keyhost_keys::error::{Error, Result, failure};
 use keyhost_secrets::message::message;
@@ -60,16 +60,21 @@ pub(crate) fn needs_outputs() -> Error {
 }
 
 /// Checks the result of `terragrunt render` for the unit in `directory`. Returns the names of the
-/// environment variables that `tofu` would get without their real values.
-pub(super) fn check_rendered(directory: &Path, config: &Value) -> Result<Vec<String>> {
-    let settings = match dependent_settings(directory) {
+/// environment variables that `tofu` would get without their real values. `includes` asks
+/// Terragrunt for the unit's included files, which is needed only if a path has to be evaluated.
+pub(super) fn check_rendered(
+    directory: &Path,
+    config: &Value,
+    includes: impl FnOnce() -> Result<Includes>,
+) -> Result<Vec<String>> {
+    let settings = match dependent_settings(directory, &Includes::new()) {
         Some(settings) => settings,
         None if names(&config["dependency"]).is_empty() => return Ok(Vec::new()),
-        None => {
-            return Err(failure(message!(
+        None => dependent_settings(directory, &includes()?).ok_or_else(|| {
+            failure(message!(
                 "it has a dependency, and keyhost cannot find or parse all of its files"
-            )));
-        }
+            ))
+        })?,
     };
 
     let of_input = |name: &str| format!("{INPUT_PREFIX}{name}");

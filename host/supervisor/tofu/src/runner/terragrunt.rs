@@ -19,6 +19,7 @@ use keyhost_config::Context;
 use keyhost_config::outline::Outline;
 use keyhost_config::paths::{canonical, directory_of, module_name};
 use keyhost_config::states::Declaration;
+use keyhost_config::terragrunt::Includes;
 use keyhost_keys::agent::protocol::Payload;
 use keyhost_keys::error::tofu::command_failure;
 use keyhost_keys::error::{Error, Result, TofuError, failure};
@@ -145,7 +146,7 @@ pub(crate) struct Rendered {
 #[serde(default)]
 pub(crate) struct Listed {
     pub(crate) path: PathBuf,
-    pub(crate) include: BTreeMap<String, PathBuf>,
+    pub(crate) include: Includes,
     pub(crate) dependencies: Vec<PathBuf>,
     /// The files that the unit's configuration reads.
     pub(crate) reading: Vec<PathBuf>,
@@ -220,6 +221,13 @@ impl<'a> Terragrunt<'a> {
             UNIT_FILES.iter().any(|name| path.ends_with(name))
                 && path.parent().map(canonical) == Some(canonical(&self.directory))
         }))
+    }
+
+    /// The files that this unit includes.
+    fn includes(&self) -> Result<Includes> {
+        let units = self.find(&mut self.command(&FIND)?)?;
+        let own = units.into_iter().find(|unit| unit.path == Path::new("."));
+        Ok(own.map_or_default(|unit| unit.include))
     }
 
     /// Lists these units below `top` with their dependencies. Other units may run commands, so they
@@ -307,7 +315,7 @@ impl<'a> Terragrunt<'a> {
             program,
             bucket,
             unreal_variables: match outputs.preview {
-                Some(_) => preview::check_rendered(&self.directory, &config)?,
+                Some(_) => preview::check_rendered(&self.directory, &config, || self.includes())?,
                 None => Vec::new(),
             },
         }))
