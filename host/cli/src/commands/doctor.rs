@@ -95,7 +95,7 @@ impl Report {
 
         // A hook also runs on a branch from before the repository used keyhost. Outside Git,
         // loading says where a configuration was expected.
-        if !checkout.has_config() {
+        if !checkout.uses_keyhost() {
             if index.is_none() {
                 global.load_config()?;
             }

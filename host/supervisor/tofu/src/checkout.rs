@@ -73,7 +73,7 @@ impl Checkout {
         let lookup = Lookup::new(Environment::current(), start, !is_named);
 
         let mut configs = Vec::new();
-        for path in config_paths(&lookup, &visible) {
+        for path in config_paths(&lookup, &visible, &hidden) {
             trust_owner_of(&path);
             let loaded = load_nested_config(&path, inputs, workspace::DEFAULT);
             configs.push((path, loaded));
@@ -91,9 +91,9 @@ impl Checkout {
         }
     }
 
-    /// Whether any configuration applies in or below the directory.
-    pub fn has_config(&self) -> bool {
-        !self.configs.is_empty()
+    /// Whether any configuration applies in or below the directory, or the next commit deletes one.
+    pub fn uses_keyhost(&self) -> bool {
+        !self.configs.is_empty() || !self.repository.deleted_configs().is_empty()
     }
 
     /// The directory's configuration and the others below it, whether they load or not.
@@ -138,7 +138,7 @@ impl Checkout {
     }
 }
 
-fn config_paths(lookup: &Lookup, tree: &Tree) -> Vec<PathBuf> {
+fn config_paths(lookup: &Lookup, tree: &Tree, hidden: &Tree) -> Vec<PathBuf> {
     let start = lookup.start().map(Path::to_owned);
     if !lookup.searches_for_configs {
         return Vec::from_iter(start);
@@ -155,6 +155,7 @@ fn config_paths(lookup: &Lookup, tree: &Tree) -> Vec<PathBuf> {
     let below = tree
         .configs
         .iter()
+        .chain(&hidden.configs)
         .filter(|path| Some(*path) != own_identity.as_ref())
         .filter(|path| is_in_same_repository(path, &tree.top) && !lookup.excludes(path))
         .map(|path| relative(path));

@@ -12,6 +12,7 @@
 //! Modules can also have different configurations (`keyhost.hcl`). An *agent* loads those and holds
 //! their keys, and its *server* passes the keys to `tofu`.
 
+pub(super) mod child_modules;
 pub(super) mod environments;
 pub(super) mod root_modules;
 pub(super) mod users;
@@ -60,8 +61,8 @@ use users::{FileValues, KeyFileUse, SelectedFile};
 
 pub use super::state_resolution::gap::Gap;
 pub use discovery::Skipped;
-pub(crate) use listing::known_locations;
 pub use listing::{KnownStates, list_known_states, list_together};
+pub(crate) use listing::{SavedBackends, known_locations};
 pub use visit::{Schedule, Visited, visit_states};
 
 /// Finds the states below some directories, and gives access to them.

@@ -186,7 +186,11 @@ impl Index {
         received
     }
 
-    fn fetched_among<'a>(&self, entries: &[Entry<'a>]) -> Result<Vec<Entry<'a>>, Message> {
+    /// Those of the `entries` whose content this clone has. A partial clone may lack some.
+    ///
+    /// # Errors
+    /// If Git fails.
+    pub fn fetched_among<'a>(&self, entries: &[Entry<'a>]) -> Result<Vec<Entry<'a>>, Message> {
         let query =
             "rev-list --objects --no-object-names --missing=allow-any --ignore-missing --stdin";
         let query = Vec::from_iter(query.split(' '));

@@ -187,20 +187,29 @@ pub(crate) fn describe(global: &Global, found: &[Unguarded], modules: &[PathBuf]
     // `status` also finds modules that a `keyhost init` here would not, such as those above the
     // working directory. Each of them gets a message of its own.
     let mut names = Vec::new();
+    let mut may_be_child = false;
     if !found.is_empty() {
-        for module in coverage(global).modules.keys() {
+        let coverage = coverage(global);
+        for module in coverage.modules.keys() {
             if found.remove(&Unguarded::Module(canonical(module))) {
                 names.push(super::module_name(module));
+                may_be_child |= coverage.without_backend.contains(module);
             }
         }
     }
     if !names.is_empty() {
-        messages.push(message!(
+        let mut message = message!(
             "no guard stops tofu and Terraform from writing an unencrypted state in {}",
             names.join(", "),
             help = "run `{}`, and commit the guards",
             command!("init")
-        ));
+        );
+        if may_be_child {
+            message = message.help(
+                "add a directory that is only a child module or an example to `states { exclude = [...] }` in keyhost.hcl",
+            );
+        }
+        messages.push(message);
     }
 
     messages.extend(found.into_iter().map(Unguarded::message));

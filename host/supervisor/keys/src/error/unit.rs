@@ -279,7 +279,7 @@ impl Explain for UnitError {
                 message!("cannot read {}", shown(directory), cause = cause).help(help)
             }
             Self::NoModule => message!(
-                "found no OpenTofu root module or Terragrunt unit",
+                "found no Terragrunt unit, and no module with a backend or a local state",
                 help = "pass the directory of a root module"
             ),
             Self::UnknownLocation { cause, advice, .. } => advice.iter().fold(

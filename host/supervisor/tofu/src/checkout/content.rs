@@ -42,6 +42,9 @@ pub(crate) enum Content {
     Plaintext(Kind),
     /// The output of `tofu show -json` for a state or plan, which has the same secrets.
     Shown(Kind),
+    /// An unencrypted state that `tofu` could not read, because the shell that redirected it has
+    /// changed its encoding, or other output precedes it.
+    CapturedState,
     /// Text that may have a private key.
     PrivateKey(Bytes),
     /// A team's key file, which may be invalid.
@@ -87,8 +90,13 @@ impl Content {
             None => bytes.trim_prefix("\u{feff}".as_bytes()),
         };
 
-        if let Some(content) = Self::of_json(text) {
-            return Ok(Some(content));
+        let start = start_of_json(text);
+        match Self::of_json(&text[start..]) {
+            Some(Self::Plaintext(_)) if is_utf_16 || start > 0 => {
+                return Ok(Some(Self::CapturedState));
+            }
+            Some(content) => return Ok(Some(content)),
+            None => {}
         }
         let has_key = KEY_MARKERS.iter().any(|marker| contains(text, marker));
         Ok(has_key.then_some(Self::PrivateKey(bytes)))
@@ -98,6 +106,7 @@ impl Content {
     pub(crate) fn data(&self) -> Option<Kind> {
         match self {
             Self::Plaintext(data) | Self::Shown(data) => Some(*data),
+            Self::CapturedState => Some(Kind::State),
             Self::PrivateKey(_) | Self::KeyFile(_) => None,
         }
     }
@@ -141,6 +150,22 @@ impl Content {
             && contains(head, "\"terraform_version\"")
             && contains(head, "\"lineage\"");
         is_damaged_state.then_some(Self::Plaintext(Kind::State))
+    }
+}
+
+/// Skips what `make` or Terragrunt has printed before the output of `tofu`. That output must start a
+/// line and end the text, which an example in a manual or in a test's code does not.
+fn start_of_json(text: &[u8]) -> usize {
+    let head = &text[..text.len().min(HEAD_SIZE)];
+    let start = memmem::find(head, b"\n{").map(|newline| newline + 1);
+    let Some(start) = start.filter(|_| !head.trim_ascii_start().starts_with(b"{")) else {
+        return 0;
+    };
+
+    match serde_json::from_slice::<IgnoredAny>(&text[start..]) {
+        Err(error) if !error.is_eof() => 0,
+        // Only the start of a large file is read.
+        Ok(_) | Err(_) => start,
     }
 }
 

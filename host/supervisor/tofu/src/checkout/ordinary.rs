@@ -1,8 +1,8 @@
 //! Remembers which of a large repository's objects are ordinary, so that a check reads each once.
 //!
 //! An object's ID stands for its content, so an answer never becomes outdated, except with another
-//! release of keyhost. The IDs are in the user's cache directory, in one file for each worktree.
-//! Without that file, a check is only slower.
+//! release of keyhost. The IDs are in the user's cache directory, in one file for each worktree and
+//! [`Version`]. Without that file, a check is only slower.
 
 use std::collections::HashSet;
 use std::fs::DirBuilder;
@@ -26,6 +26,14 @@ const MAXIMUM_SIZE: usize = 64 << 20;
 /// The first digits of an object's ID.
 type Id = [u8; 32];
 
+/// Which version of a file a search judges. A filter or an encoding makes the two differ, so an
+/// answer about one does not hold for the other.
+#[derive(Clone, Copy)]
+pub(super) enum Version {
+    Staged,
+    OnDisk,
+}
+
 #[derive(Default)]
 pub(super) struct Ordinary {
     /// `None` if nothing is stored.
@@ -36,13 +44,19 @@ pub(super) struct Ordinary {
 
 impl Ordinary {
     /// `files` is how many the caller would have to examine.
-    pub(super) fn load(cache: Option<&Path>, index: &Index, files: usize) -> Self {
+    pub(super) fn load(
+        cache: Option<&Path>,
+        index: &Index,
+        version: Version,
+        files: usize,
+    ) -> Self {
         let Some(cache) = cache.filter(|_| files >= MINIMUM_FILES) else {
             return Self::default();
         };
 
         let worktree = index.top().as_os_str().as_encoded_bytes();
-        let name = Digest::of(&[env!("CARGO_PKG_VERSION").as_bytes(), worktree].concat());
+        let release = env!("CARGO_PKG_VERSION").as_bytes();
+        let name = Digest::of(&[release, &[version as u8], worktree].concat());
         let path = cache.join(DIRECTORY).join(hex::encode(name.as_bytes()));
 
         let bytes = file::read(&path, MAXIMUM_SIZE).unwrap_or_default();
@@ -60,6 +74,10 @@ impl Ordinary {
 
     pub(super) fn add(&mut self, entry: &Entry<'_>) {
         self.has_changed |= id(entry).is_some_and(|id| self.ids.insert(*id));
+    }
+
+    pub(super) fn remove(&mut self, entry: &Entry<'_>) {
+        self.has_changed |= id(entry).is_some_and(|id| self.ids.remove(id));
     }
 
     /// Stores the IDs that the index still has.

@@ -122,6 +122,11 @@ impl Repository {
         }
     }
 
+    /// Whether the source is Git's index.
+    pub(crate) fn is_staged(&self) -> bool {
+        self.staged.is_some()
+    }
+
     /// The entry for an absolute path, if Git tracks it.
     pub(crate) fn tracked(&self, path: &Path) -> Option<Entry<'_>> {
         let path = self.own_path(path);
@@ -148,6 +153,27 @@ impl Repository {
     /// disk. The paths are absolute.
     pub(crate) fn unstaged(&self) -> &[PathBuf] {
         self.staged.as_ref().map_or(&[], |staged| &staged.unstaged)
+    }
+
+    /// Whether the next commit lacks a file that the user has in this repository, and that Git does
+    /// not ignore. The path is absolute.
+    pub(crate) fn leaves_out(&self, path: &Path) -> bool {
+        let Some(staged) = &self.staged else {
+            return false;
+        };
+
+        // Git tracks a file after `git add --intent-to-add`, but the copy lacks it.
+        let is_staged = self.tracked(path).is_some() && self.own_path(path).exists();
+        let on_disk = staged.original(path);
+        !is_staged
+            && on_disk.exists()
+            && repository(&on_disk) == Some(staged.index.top())
+            && !keyhost_git::is_ignored(&on_disk)
+    }
+
+    /// The absolute paths of the configurations that the next commit deletes.
+    pub(crate) fn deleted_configs(&self) -> Vec<PathBuf> {
+        self.staged.as_ref().map_or_default(Staged::deleted_configs)
     }
 
     /// The tracked files that are an unencrypted state or plan, a private key or a key file.

@@ -88,6 +88,16 @@ impl Staged {
         }
     }
 
+    /// The absolute paths that the configurations of `HEAD` would have, if the copy lacks them.
+    pub(super) fn deleted_configs(&self) -> Vec<PathBuf> {
+        let changed = self.changed.iter().flatten();
+        changed
+            .filter(|path| path.ends_with(FILE_NAME) && self.index.get(path).is_none())
+            .map(|path| self.top.join(path))
+            .filter(|path| !path.exists())
+            .collect()
+    }
+
     /// The files whose content may be a new finding. Those are the changed ones, unless a change
     /// can make an old file count, as a new member's key does. Without any change, as in CI, the
     /// user asks about the last commit.

@@ -6,16 +6,14 @@
 
 use std::collections::HashSet;
 use std::fs::File;
-use std::io;
 use std::path::{Path, PathBuf};
 
-use keyhost_config::paths::is_absent;
 use keyhost_git::index::{Entry, Index, Kind};
 use keyhost_secrets::message::Message;
 use keyhost_secrets::threads::map_on_cores;
 
 use super::content::Content;
-use super::ordinary::Ordinary;
+use super::ordinary::{Ordinary, Version};
 
 /// A tracked file that is more than ordinary.
 pub(crate) struct Notable {
@@ -36,16 +34,14 @@ pub(super) fn in_index(
     entries: &[Entry<'_>],
     cache: Option<&Path>,
 ) -> Result<Vec<Notable>, Message> {
-    let mut ordinary = Ordinary::load(cache, index, entries.len());
+    let mut ordinary = Ordinary::load(cache, index, Version::Staged, entries.len());
     let found = read_staged(index, entries.iter().copied(), &mut ordinary)?;
     ordinary.save(index);
     Ok(found)
 }
 
-/// Examines the versions on disk. The `modified` paths, and the resulting ones, are relative.
-///
-/// The index still has the old state after a `rekey`, until the user adds it, so only the disk
-/// counts for a state. A private key that is staged counts even after its file has been moved.
+/// Examines the versions on disk, and the staged ones that may differ. A staged secret counts even
+/// after its file has been encrypted or moved. The `modified` paths, and the resulting ones, are relative.
 pub(super) fn on_disk(
     index: &Index,
     modified: &[PathBuf],
@@ -55,7 +51,7 @@ pub(super) fn on_disk(
     let may_differ = |entry: &Entry<'_>| {
         entry.kind != Kind::File || !entry.is_watched || modified.contains(entry.path.as_os_str())
     };
-    let mut ordinary = Ordinary::load(cache, index, index.entries().count());
+    let mut ordinary = Ordinary::load(cache, index, Version::OnDisk, index.entries().count());
 
     let mut entries = Vec::from_iter(index.entries());
     entries.retain(|entry| may_differ(entry) || !ordinary.has(entry));
@@ -70,7 +66,6 @@ pub(super) fn on_disk(
 
     let mut found = Vec::new();
     let mut to_ask = Vec::new();
-    let mut only_staged = HashSet::new();
     for (entry, content) in entries.into_iter().zip(contents) {
         match content {
             Ok(None) if !may_differ(&entry) => {
@@ -78,26 +73,22 @@ pub(super) fn on_disk(
                 continue;
             }
             Ok(content) => found.extend(content.map(|content| Notable::new(entry, content))),
-            Err(error) if is_deleted(&entry, &error) => {}
-            Err(_) => drop(only_staged.insert(entry.path)),
+            // The staged version stands for a file that is deleted, omitted or unreadable.
+            Err(_) => {}
         }
         to_ask.push(entry);
     }
 
-    let mut staged = read_staged(index, to_ask.into_iter(), &mut ordinary)?;
-    ordinary.save(index);
+    let staged = read_staged(index, to_ask.into_iter(), &mut ordinary)?;
     drop_encrypted(index, &mut found, &staged)?;
+    // A filtered key file has an ordinary object, and must be found again all the same.
+    for entry in found.iter().filter_map(|file| index.get(&file.path)) {
+        ordinary.remove(&entry);
+    }
+    ordinary.save(index);
 
-    staged.retain(|file| {
-        matches!(file.content, Content::PrivateKey(_)) || only_staged.contains(&*file.path)
-    });
     found.extend(staged);
     Ok(found)
-}
-
-/// Whether the user has deleted a file, which a sparse checkout has not merely omitted.
-fn is_deleted(entry: &Entry<'_>, error: &io::Error) -> bool {
-    entry.is_watched && is_absent(error)
 }
 
 /// Removes the secrets that are `found` on disk, but that are not what Git stores: a filter has

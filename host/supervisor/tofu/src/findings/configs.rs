@@ -1,18 +1,19 @@
 //! Checks configurations without using their keys: that they load, that each component has the
 //! pinned bytes, and that the team's key file and its list of states can be parsed.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use keyhost_config::Config;
 use keyhost_config::components::{ComponentConfig, require_approval};
 use keyhost_config::paths::{argument, identity, shown};
-use keyhost_git as git;
+use keyhost_config::target::TargetName;
 use keyhost_keys::error::{Blame, Error, Result};
 use keyhost_keys::key_provider::for_reading_blocks;
 use keyhost_providers::loaded::request;
 use keyhost_sandbox::component::{Refused, kind_of};
 use keyhost_secrets::message::{Explain, message};
 use keyhost_team::file::KeyFile;
+use keyhost_team::has_varying_file;
 
 use super::{Finding, Kind};
 use crate::checkout::Checkout;
@@ -20,11 +21,11 @@ use crate::state_resolution::state_list::StateList;
 
 pub(super) fn search(checkout: &Checkout) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for (_, loaded) in checkout.configs() {
+    for (path, loaded) in checkout.configs() {
         match loaded {
             Ok(config) => {
                 // The key file's own finding would only say that it is missing.
-                match of_unstaged_key_file(checkout, config) {
+                match of_unstaged_key_file(checkout, path, config) {
                     Some(finding) => findings.push(finding),
                     None => findings.extend(of_config(config)),
                 }
@@ -32,30 +33,72 @@ pub(super) fn search(checkout: &Checkout) -> Vec<Finding> {
             Err(error) => findings.push(invalid("configuration", error)),
         }
     }
+
+    for path in checkout.repository.deleted_configs() {
+        findings.extend(of_deleted(checkout, &path));
+    }
     findings
 }
 
-/// A commit that has a configuration must have its key file, or no other clone can read the states.
-fn of_unstaged_key_file(checkout: &Checkout, config: &Config) -> Option<Finding> {
+/// A commit that has a configuration must have its key file and that file's list of states.
+fn of_unstaged_key_file(checkout: &Checkout, path: &Path, config: &Config) -> Option<Finding> {
     let repository = &checkout.repository;
-    if repository.unstaged().is_empty() {
+    if !repository.is_staged() || repository.tracked(&identity(path)).is_none() {
         return None;
     }
 
-    let path = identity(&for_reading_blocks(config).teams().key_file_of_states()?);
-    let is_left_out = !path.exists()
-        && repository.unstaged().contains(&path)
-        && !git::is_ignored(&repository.path_on_disk(&path));
-    is_left_out.then(|| {
-        let message = message!(
-            "Git does not track {}, so other clones cannot read the states",
-            shown(&path),
-            help = "run `git add {} {}`",
-            argument(&path),
-            argument(&StateList::path_of(&path))
-        );
-        Finding::new(Kind::Configuration, "team", message)
-    })
+    let key_file = for_reading_blocks(config).teams().key_file_of_states()?;
+    let mut files = vec![key_file.clone(), StateList::path_of(&key_file)];
+    files.retain(|file| repository.leaves_out(file));
+    let files = Vec::from_iter(files.iter().map(|file| repository.own_path(file)));
+
+    let message = message!(
+        "Git does not track {}, so other clones cannot use the team key",
+        shown(files.first()?),
+        help = "run `git add {}`",
+        Vec::from_iter(files.iter().map(|file| argument(file))).join(" ")
+    );
+    Some(Finding::new(Kind::Configuration, "team", message))
+}
+
+/// A commit may move a configuration, or delete it with its team key. If only the configuration is
+/// gone, nothing gives the states their key.
+fn of_deleted(checkout: &Checkout, config: &Path) -> Option<Finding> {
+    let repository = &checkout.repository;
+    let mut used = Vec::new();
+    for other in checkout.valid_configs() {
+        let providers = for_reading_blocks(other);
+        let Some(team) = providers.teams().team_of(&TargetName::State) else {
+            continue;
+        };
+        // Any key file may be the one that a variable selects.
+        if has_varying_file(other, &team) {
+            return None;
+        }
+        used.extend(providers.teams().key_file_of_states());
+    }
+
+    let key_files = repository.key_files();
+    let is_abandoned = |path: &&PathBuf| {
+        path.starts_with(&checkout.top)
+            && path.parent() == config.parent()
+            && !used.contains(path)
+            && !checkout.lookup.excludes(path)
+    };
+    let key_file = key_files
+        .valid
+        .iter()
+        .map(|(path, _)| path)
+        .find(is_abandoned)?;
+
+    let message = message!(
+        "this commit deletes {}, so no configuration uses {}",
+        shown(config),
+        shown(key_file),
+        help = "run `git checkout HEAD -- {}`; if no state has that key any longer, delete the key file too",
+        argument(config)
+    );
+    Some(Finding::new(Kind::Configuration, "configuration", message))
 }
 
 pub(crate) fn of_config(config: &Config) -> Vec<Finding> {

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use keyhost_config::Config;
 use keyhost_config::backend::BackendBlock;
 use keyhost_config::inputs::Inputs;
-use keyhost_config::lookup::relative;
+use keyhost_config::lookup::{encryption_blocks, relative};
 use keyhost_config::module::is_module_file;
 use keyhost_config::paths::{argument, canonical, identity, module_name, shown};
 use keyhost_config::target::TargetName;
@@ -59,7 +59,9 @@ enum Suspect {
     Copy(Data),
     /// The output of `tofu show -json`, which keyhost cannot encrypt.
     Shown(Data),
-    /// A `Copy` or `Shown` that is only in Git's index.
+    /// A state in a command's redirected output, which keyhost cannot encrypt either.
+    Captured,
+    /// One of the last three that is only in Git's index.
     Staged(Data),
     /// The state of a failed `tofu test`.
     TestState,
@@ -293,6 +295,7 @@ impl Suspect {
         match content {
             Content::Plaintext(data) => Some(Self::Copy(*data)),
             Content::Shown(data) => Some(Self::Shown(*data)),
+            Content::CapturedState => Some(Self::Captured),
             Content::PrivateKey(_) | Content::KeyFile(_) => None,
         }
     }
@@ -334,6 +337,14 @@ impl Suspect {
             Self::Shown(data) => {
                 let message = message!(
                     "{} is a {data} in the JSON of `tofu show`, with its secrets",
+                    shown(path),
+                    help = "delete it, and keep such output outside the repository"
+                );
+                Finding::new(Kind::File, "state", message.help(fixture()))
+            }
+            Self::Captured => {
+                let message = message!(
+                    "{} has an unencrypted state, as a command has printed it",
                     shown(path),
                     help = "delete it, and keep such output outside the repository"
                 );
@@ -396,7 +407,7 @@ impl Configs<'_> {
         let data = case.suspect.data();
 
         // A state that was pulled to the top of a repository may come from any configuration below.
-        if case.module.is_none() && lookup.candidates(directory).is_empty() {
+        if case.module.is_none() && !has_encrypting_config(lookup, directory) {
             let mut configs = self.checkout.valid_configs();
             return Ok(configs.any(|config| encrypted_data(config).contains(&data)));
         }
@@ -419,6 +430,17 @@ impl Configs<'_> {
         });
         Ok(encrypted.contains(&data))
     }
+}
+
+/// Whether a configuration in or above a directory says how its states or plans are encrypted. One at
+/// the top may only exclude a path, or declare a credentials helper. An invalid one counts.
+fn has_encrypting_config(lookup: &Lookup, directory: &Path) -> bool {
+    let is_target = |block: &String| matches!(block.as_str(), "state" | "plan");
+    lookup.candidates(directory).iter().any(|config| {
+        let read = |path: &PathBuf| encryption_blocks(path, &Inputs::default()).ok();
+        let blocks = config.as_ref().ok().and_then(read);
+        blocks.is_none_or(|blocks| blocks.iter().any(is_target))
+    })
 }
 
 fn encrypted_data(config: &Config) -> Vec<Data> {

@@ -17,7 +17,7 @@ use super::{Detail, Finding, Kind};
 use crate::checkout::{Checkout, Repository};
 use crate::inventory::discovery::Candidate;
 use crate::inventory::root_modules::sources;
-use crate::inventory::{Inventory, known_locations};
+use crate::inventory::{Inventory, SavedBackends, known_locations};
 use crate::state_resolution::state_list::{Destination, StateList};
 use crate::state_resolution::states_advice::StatesAdvice;
 use crate::state_resolution::tree::{STACK_DIRECTORY, UNIT_FILES};
@@ -27,11 +27,17 @@ const MAXIMUM_SIZE: usize = 16 << 20;
 
 pub(super) fn search(checkout: &Checkout, inventory: &mut Inventory<'_>) -> Vec<Finding> {
     let repository = &checkout.repository;
+    let saved = if repository.is_staged() {
+        SavedBackends::OfUnlistedModules
+    } else {
+        SavedBackends::All
+    };
     let (located, unlocated) = known_locations(
         inventory,
         &checkout.lookup,
         checkout.candidates(),
         &checkout.directory,
+        saved,
     );
 
     let mut findings = Vec::new();
@@ -154,5 +160,12 @@ fn needs_values(unit: &Path) -> bool {
     UNIT_FILES
         .iter()
         .flat_map(|name| file::read(&unit.join(name), MAXIMUM_SIZE))
-        .any(|text| memmem::find(&text, b"values.").is_some())
+        .any(|text| {
+            // The file of a Helm chart, as in `file("values.yaml")`, is no reference.
+            let is_reference = |start: usize| {
+                let before = text[..start].last();
+                before.is_some_and(|byte| b" \t\n=({[,!?:".contains(byte))
+            };
+            memmem::find_iter(&text, b"values.").any(is_reference)
+        })
 }

@@ -6,27 +6,29 @@
 use std::cell::LazyCell;
 use std::path::Path;
 
-use keyhost_config::paths::{argument, shown};
+use keyhost_config::paths::{argument, identity, shown};
 use keyhost_keys::key_provider::{KeyProviders, for_reading_blocks};
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::{Message, advice, command, message};
 use keyhost_secrets::shown_text::sanitize;
 use keyhost_secrets::{file, text};
+use keyhost_team::contents::Contents;
 use keyhost_team::file::{KeyFile, MAXIMUM_SIZE};
+use keyhost_team::has_varying_file;
 use keyhost_team::keys::Key;
 use serde_json::Value;
 
 use super::files::exclusion;
 use super::{Finding, Kind};
-use crate::checkout::Checkout;
 use crate::checkout::content::Content;
+use crate::checkout::{Checkout, Repository};
 
 /// A finding for each tracked file in the repository that has the private key of a team member, of
 /// an `age` recipient or of a recovery key. This needs no key of the user's.
 pub(super) fn search(checkout: &Checkout) -> Vec<Finding> {
     let readers = LazyCell::new(|| {
         let providers = checkout.valid_configs().map(for_reading_blocks);
-        Vec::from_iter(providers.map(|providers| PublicKeys::of(&providers)))
+        Vec::from_iter(providers.map(|providers| PublicKeys::of(&providers, &checkout.repository)))
     });
 
     let mut findings = Vec::new();
@@ -59,7 +61,7 @@ struct PublicKeys {
 }
 
 impl PublicKeys {
-    fn of(providers: &KeyProviders<'_>) -> Self {
+    fn of(providers: &KeyProviders<'_>, repository: &Repository) -> Self {
         let config = providers.config();
         let blocks = providers.blocks();
         let mut keys = Self::default();
@@ -73,7 +75,18 @@ impl PublicKeys {
 
             if let Some(path) = path("file") {
                 keys.add_key_file(&path);
+                // A new member's private key may be staged before the key file that lists them.
+                if repository.is_staged() {
+                    keys.add_key_file(&repository.path_on_disk(&identity(&path)));
+                }
             }
+            // Other workspaces or variables select the other files.
+            if has_varying_file(config, address) {
+                for (_, contents) in &repository.key_files().valid {
+                    keys.add_team(contents);
+                }
+            }
+
             let inline = attributes.get("recipients").and_then(Value::as_array);
             let inline = inline.into_iter().flatten().filter_map(Value::as_str);
             keys.add_listed(inline, path("recipients_file").as_deref());
@@ -90,9 +103,13 @@ impl PublicKeys {
         if let Ok(bytes) = file::read(path, MAXIMUM_SIZE)
             && let Ok(KeyFile { contents, .. }) = KeyFile::parse(&bytes, "")
         {
-            let keys = contents.member_keys().chain(&contents.recovery);
-            self.of_team.extend(keys.map(|key| key.0.clone()));
+            self.add_team(&contents);
         }
+    }
+
+    fn add_team(&mut self, contents: &Contents) {
+        let keys = contents.member_keys().chain(&contents.recovery);
+        self.of_team.extend(keys.map(|key| key.0.clone()));
     }
 
     fn add_listed<'a>(&mut self, inline: impl Iterator<Item = &'a str>, path: Option<&Path>) {

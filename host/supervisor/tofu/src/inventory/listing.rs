@@ -46,6 +46,15 @@ pub struct KnownStates {
     pub failed_units: BTreeMap<PathBuf, Message>,
 }
 
+/// Which of the locations count that only `tofu init` has saved, in a module or in Terragrunt's copy.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SavedBackends {
+    All,
+    /// For judging a commit. A saved location may be left over from another branch, so it counts only
+    /// if the module has no line at all.
+    OfUnlistedModules,
+}
+
 impl Inventory<'_> {
     pub(crate) fn has_team_block(&self, config: &Path) -> bool {
         has_team_block(config, &self.inputs)
@@ -97,6 +106,7 @@ impl Inventory<'_> {
         &mut self,
         lookup: &Lookup,
         module: &Candidate,
+        saved: SavedBackends,
         found: &mut ByKeyFile,
     ) -> Result<()> {
         let server = self.server(&module.listing.path)?;
@@ -114,6 +124,15 @@ impl Inventory<'_> {
             locate::module(&runner, module, &self.inputs)?.locations
         };
         locations.retain(|location| is_complete(location, environment));
+
+        let is_only_saved = |location: &Location| location.may_be_stale || module.listing.is_unit();
+        if saved == SavedBackends::OfUnlistedModules
+            && locations.iter().any(is_only_saved)
+            && let Some(list) = self.list_of(&module.listing.path)
+            && list.has_line_for(&module.source)
+        {
+            locations.retain(|location| !is_only_saved(location));
+        }
         if locations.is_empty() {
             return Err(UnitError::NoModule.into());
         }
@@ -224,13 +243,18 @@ pub(crate) fn known_locations<'a>(
     lookup: &Lookup,
     found: &'a BTreeMap<PathBuf, Found>,
     top: &Path,
+    saved: SavedBackends,
 ) -> (ByKeyFile, Vec<&'a Candidate>) {
     let mut modules = modules_with_states(found, &lookup.environment, top);
     let mut has_team = inventory.team_filter(lookup);
     modules.retain(|module| has_team(module));
 
     let mut located = ByKeyFile::new();
-    modules.retain(|module| inventory.add_module(lookup, module, &mut located).is_err());
+    modules.retain(|module| {
+        inventory
+            .add_module(lookup, module, saved, &mut located)
+            .is_err()
+    });
     (located, modules)
 }
 
@@ -244,7 +268,8 @@ pub fn list_known_states(inventory: &mut Inventory<'_>, top: &Path) -> Result<Kn
     let mut found = search(&lookup, top);
     mark_shared_data(found.values_mut(), &lookup.environment);
 
-    let (mut by_key_file, unlocated) = known_locations(inventory, &lookup, &found, top);
+    let (mut by_key_file, unlocated) =
+        known_locations(inventory, &lookup, &found, top, SavedBackends::All);
     for key_file in inventory.key_files(&lookup, top) {
         by_key_file.entry(key_file).or_default();
     }

@@ -5,19 +5,24 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use keyhost_config::module::is_module_file;
-use keyhost_config::paths::{canonical, repository};
+use keyhost_config::paths::canonical;
 use keyhost_config::terragrunt::{merged_into_stack, resolve_path};
 use keyhost_keys::error::{Error, Result, UnitError};
 use keyhost_secrets::file;
 use memchr::memmem;
 
+use super::child_modules::Uses;
 use super::discovery::{Candidate, Found, search};
 use crate::state_resolution::environment::Environment;
 use crate::state_resolution::lookup::Lookup;
-use crate::state_resolution::tree::{Listing, STACK_FILE, Tree, UNIT_FILES};
+use crate::state_resolution::tree::{Listing, STACK_FILE, UNIT_FILES};
 
 /// The limit for a file that is searched for `source` arguments.
 const MAXIMUM_FILE_SIZE: usize = 16 << 20;
+
+/// The files of `tofu test`, and its default directory for them.
+const TEST_ENDINGS: [&str; 2] = [".tftest.hcl", ".tofutest.hcl"];
+const TEST_DIRECTORY: &str = "tests";
 
 /// Returns the result of [`find_root_modules`], and `directory` itself if it has module files.
 ///
@@ -91,28 +96,20 @@ pub(crate) fn find_unused_modules(directory: &Path) -> Vec<PathBuf> {
     let lookup = Lookup::new(Environment::current(), None, true);
     let found = search(&lookup, directory);
     let roots = BTreeSet::from_iter(roots_among(&found, &lookup.environment));
-    unused_among(&found, &roots, directory)
+    unused_among(&found, &roots, &LazyCell::new(|| Uses::around(directory)))
 }
 
-/// Like [`find_unused_modules`], for the results of a search of `directory`, and the
-/// [`roots_among`] them.
+/// Like [`find_unused_modules`], for the results of a search, and the [`roots_among`] them.
 pub(crate) fn unused_among(
     found: &BTreeMap<PathBuf, Found>,
     roots: &BTreeSet<PathBuf>,
-    directory: &Path,
+    uses: &LazyCell<Uses, impl FnOnce() -> Uses>,
 ) -> Vec<PathBuf> {
-    // This reads every module file of the repository.
-    let named = LazyCell::new(|| {
-        let directory = canonical(directory);
-        let tree = Tree::read(repository(&directory).unwrap_or(&directory));
-        BTreeSet::from_iter(tree.listings.iter().flat_map(sources).flatten())
-    });
-
     found
         .values()
         .filter_map(Found::candidate)
         .filter(|candidate| candidate.listing.is_module() && !candidate.listing.is_unit())
-        .filter(|module| !roots.contains(&module.listing.path) && !named.contains(&module.source))
+        .filter(|module| !roots.contains(&module.listing.path) && !uses.names(module))
         .map(|module| module.listing.path.clone())
         .collect()
 }
@@ -121,12 +118,12 @@ pub(crate) fn unused_among(
 /// a local path. The only interpolations that are evaluated are those of [`resolve_path`].
 pub(crate) fn sources(listing: &Listing) -> Vec<Option<PathBuf>> {
     let directory = canonical(&listing.path);
-    let resolve = |value: &str| {
+    let resolve = |start: &Path, value: &str| {
         let (path, _) = value.trim_start().strip_prefix('"')?.split_once('"')?;
         if path.starts_with("${") {
             return resolve_path(&directory, path);
         }
-        path.starts_with('.').then(|| directory.join(path))
+        path.starts_with('.').then(|| start.join(path))
     };
     let mut paths: BTreeSet<_> = listing
         .files
@@ -144,10 +141,12 @@ pub(crate) fn sources(listing: &Listing) -> Vec<Option<PathBuf>> {
         }
     }
 
-    for bytes in paths
-        .iter()
-        .flat_map(|path| file::read(path, MAXIMUM_FILE_SIZE))
-    {
+    for path in &paths {
+        let Ok(bytes) = file::read(path, MAXIMUM_FILE_SIZE) else {
+            continue;
+        };
+        let tested = module_under_test(path);
+        let start = tested.unwrap_or(&directory);
         let text = String::from_utf8_lossy(&bytes);
         let values = text
             .lines()
@@ -162,9 +161,29 @@ pub(crate) fn sources(listing: &Listing) -> Vec<Option<PathBuf>> {
                 rest.trim_start_matches([' ', '\t', '"'])
                     .strip_prefix(['=', ':'])
             });
-        sources.extend(values.map(|value| resolve(value).map(|path| canonical(&path))));
+        for value in values {
+            let source = resolve(start, value).map(|path| canonical(&path));
+            // A test may name the root module itself.
+            if tested.is_none() || source.as_deref() != tested {
+                sources.push(source);
+            }
+        }
     }
     sources
+}
+
+/// The directory in which the paths of a test file start, if this is one.
+fn module_under_test(file: &Path) -> Option<&Path> {
+    let name = file.file_name()?.to_str()?;
+    if !TEST_ENDINGS.iter().any(|ending| name.ends_with(ending)) {
+        return None;
+    }
+
+    let directory = file.parent()?;
+    if directory.ends_with(TEST_DIRECTORY) {
+        return directory.parent();
+    }
+    Some(directory)
 }
 
 fn mentions_source(unit: &Path) -> bool {

@@ -29,16 +29,26 @@ fn listed(name: &str) -> Vec<u8> {
 }
 
 #[test]
-fn a_state_is_recognized_in_any_encoding_and_if_it_is_damaged() {
+fn a_state_is_recognized_as_a_shell_has_redirected_it() {
     let utf16 = "\u{feff}".encode_utf16().chain(STATE.encode_utf16());
     let utf16 = Vec::from_iter(utf16.flat_map(u16::to_le_bytes));
+    let echoed = format!("tofu state pull\r\n{STATE}\r\n");
+    let long = echoed.replace("[]", &format!("[{}0]", "0,".repeat(TEXT_SIZE)));
+
+    for bytes in [&utf16, echoed.as_bytes(), long.as_bytes()] {
+        assert_eq!(of(bytes), Some(Content::CapturedState));
+    }
+    assert_eq!(of(format!("An example:\n```\n{STATE}\n```\n")), None);
+}
+
+#[test]
+fn a_state_is_recognized_with_a_byte_order_mark_and_if_it_is_damaged() {
     let marked = format!("\u{feff}{STATE}");
     let truncated = &STATE[..STATE.len() - 3];
     let merged = STATE.replace("\"serial\"", "\n<<<<<<< HEAD\n\"serial\"");
 
     for bytes in [
         STATE.as_bytes(),
-        &utf16,
         marked.as_bytes(),
         truncated.as_bytes(),
         merged.as_bytes(),

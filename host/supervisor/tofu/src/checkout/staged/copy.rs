@@ -6,7 +6,8 @@
 //! |---|---|
 //! | A staged file that [keyhost may parse](is_parsed), or a staged link | The staged version |
 //! | The same with a filter, such as git-crypt, or with a conflict | The version on disk |
-//! | An untracked file that [defines](is_defining) a module or a key | Nothing |
+//! | An untracked file that [defines](is_defining) a module, a location or a key | Nothing |
+//! | The same if it is ignored and [can be supplied](can_be_supplied) outside Git | The version on disk |
 //! | Anything else, such as a component, a submodule or `.terraform` | A link to the original |
 //!
 //! No search follows a link out of its directory. So the searches see only the modules of the
@@ -22,6 +23,7 @@ use std::path::{Path, PathBuf};
 
 use keyhost_config::lookup::FILE_NAME;
 use keyhost_config::module::{GUARD_FILES, is_module_file};
+use keyhost_git as git;
 use keyhost_git::index::{Entry, Kind};
 use keyhost_secrets::file;
 use keyhost_secrets::message::Message;
@@ -31,7 +33,9 @@ use super::{MAXIMUM_SIZE, Staged, copy_failure};
 use crate::state_resolution::tree::{STACK_FILE, Tree, UNIT_FILES, is_team_file};
 
 /// The endings of the files that configurations, backends and Terragrunt units read.
-const SETTINGS: [&str; 5] = [".hcl", ".hcl.json", ".tfbackend", ".tfvars", ".tfvars.json"];
+const SETTINGS: [&str; 4] = [".hcl", ".hcl.json", ".tfvars", ".tfvars.json"];
+
+const BACKEND_ENDING: &str = ".tfbackend";
 
 /// Marks the top of the copy, and keeps Git from taking a repository above it for the copy's.
 const GIT_MARKER: &str = "gitdir: .git/none\n";
@@ -44,6 +48,7 @@ impl Staged {
     ) -> Result<(Vec<PathBuf>, Vec<PathBuf>), Message> {
         let original = self.index.top();
         let mut entries = self.parsed_entries(named);
+        self.keep_to_sparse_checkout(&mut entries)?;
         let mut configs = self.staged_configs(&entries, named);
 
         // Before the commit that adopts keyhost, the key is the one on disk.
@@ -82,18 +87,56 @@ impl Staged {
 
         let mut unstaged = self.write_entries(&entries, &mut from_disk)?;
         for path in from_disk {
-            if let Ok(bytes) = file::read(&original.join(&path), MAXIMUM_SIZE) {
-                write_new(&self.top.join(path), &bytes).map_err(copy_failure)?;
-            }
+            self.copy_from_disk(&original.join(path))?;
         }
+
+        let mut untracked = Vec::new();
         for directory in &directories {
-            self.link_others(directory, named, &mut unstaged)
+            self.link_others(directory, named, &mut untracked)
                 .map_err(copy_failure)?;
+        }
+        let supplied = self.supplied_among(&untracked);
+        for path in untracked {
+            if supplied.contains(&path) {
+                self.copy_from_disk(&path)?;
+            } else {
+                unstaged.push(self.below_root(&path));
+            }
         }
 
         unstaged.sort();
         unstaged.dedup();
         Ok((configs, unstaged))
+    }
+
+    /// A sparse, partial clone has an omitted file's content only by chance, such as if another file
+    /// is identical. Fragments of the other modules would mislead the searches.
+    fn keep_to_sparse_checkout(&self, entries: &mut Vec<Entry<'_>>) -> Result<(), Message> {
+        let is_omitted =
+            |entry: &Entry<'_>| !entry.is_watched && !self.index.top().join(entry.path).exists();
+
+        let omitted = Vec::from_iter(entries.iter().copied().filter(is_omitted));
+        if !omitted.is_empty() && self.index.fetched_among(&omitted)?.len() < omitted.len() {
+            entries.retain(|entry| !is_omitted(entry));
+        }
+        Ok(())
+    }
+
+    /// Those of the absolute, `untracked` files that the team keeps out of Git on purpose.
+    fn supplied_among(&self, untracked: &[PathBuf]) -> Vec<PathBuf> {
+        let mut paths = untracked.to_vec();
+        paths.retain(|path| can_be_supplied(path));
+        if paths.is_empty() {
+            return paths;
+        }
+        git::ignored(self.index.top(), &[], &paths)
+    }
+
+    fn copy_from_disk(&self, original: &Path) -> Result<(), Message> {
+        match file::read(original, MAXIMUM_SIZE) {
+            Ok(bytes) => write_new(&self.below_root(original), &bytes).map_err(copy_failure),
+            Err(_) => Ok(()),
+        }
     }
 
     /// The staged files that a search may parse.
@@ -191,12 +234,12 @@ impl Staged {
     }
 
     /// Links to the entries of a directory on disk that the copy does not have yet, or adds them to
-    /// `unstaged`. Above the repository, that lets a path such as `../keys` work.
+    /// `untracked`. Above the repository, that lets a path such as `../keys` work.
     fn link_others(
         &self,
         directory: &Path,
         named: Option<&Path>,
-        unstaged: &mut Vec<PathBuf>,
+        untracked: &mut Vec<PathBuf>,
     ) -> io::Result<()> {
         let is_in_repository = directory.starts_with(self.index.top());
 
@@ -211,20 +254,29 @@ impl Staged {
             if !is_left_out {
                 link_new(&original, &copy)?;
             } else if copy.symlink_metadata().is_err() {
-                unstaged.push(copy);
+                untracked.push(original);
             }
         }
         Ok(())
     }
 }
 
-/// Whether a file makes its directory a module or a unit, guards it, or selects its key.
+/// Whether a file makes its directory a module or a unit, guards it, or selects its location or key.
 fn is_defining(name: &str) -> bool {
     is_module_file(name)
+        || name.ends_with(BACKEND_ENDING)
         || is_team_file(name)
         || name == FILE_NAME
         || name == STACK_FILE
         || UNIT_FILES.contains(&name)
+}
+
+/// Whether a file has backend settings, or is a key file that is in use, or is its list.
+fn can_be_supplied(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    name.ends_with(BACKEND_ENDING)
+        || path.extension() == Some(STATES_EXTENSION.as_ref())
+        || path.with_added_extension(STATES_EXTENSION).exists()
 }
 
 fn is_parsed(name: &str) -> bool {

@@ -2,7 +2,8 @@
 //!
 //! A directory is *covered* if its `keyhost.hcl` encrypts states, and does not exclude it. A module
 //! without a backend or a state may be a new root module, so it counts unless a `source` names it,
-//! or it is in a directory that Git ignores, like a downloaded one.
+//! or it is [part of others](Uses::is_part_of_others), or in a directory that Git ignores, like a
+//! downloaded one.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,6 +20,7 @@ use keyhost_secrets::message::{Explain, Message};
 use super::Unguarded;
 use super::unguarded::has_own_method;
 use crate::encryption::is_unencrypted;
+use crate::inventory::child_modules::Uses;
 use crate::inventory::discovery::{Candidate, Found, search};
 use crate::inventory::root_modules::{roots_among, sources, unused_among};
 use crate::state_resolution::environment::Environment;
@@ -58,7 +60,8 @@ impl Coverage {
         directory: &Path,
     ) -> Self {
         let roots = BTreeSet::from_iter(roots_among(found, &lookup.environment));
-        let unused = BTreeSet::from_iter(unused_among(found, &roots, directory));
+        let uses = LazyCell::new(|| Uses::around(directory));
+        let unused = BTreeSet::from_iter(unused_among(found, &roots, &uses));
 
         let start = canonical(directory);
         let ignored = LazyCell::new(|| repository(&start).map_or_default(git::ignored_paths));
@@ -113,7 +116,8 @@ impl Coverage {
             let is_covered = if is_root {
                 has_guard || !runs_encrypted_source(candidate)
             } else {
-                (has_guard || is_unused) && !is_ignored(&candidate.source)
+                let may_be_root = is_unused && !uses.is_part_of_others(candidate);
+                (has_guard || may_be_root) && !is_ignored(&candidate.source)
             };
 
             if is_covered {
