@@ -257,6 +257,8 @@ fn only_chosen_outputs_are_exported_and_keyhost_inputs_are_removed() {
     let names: Vec<_> = output
         .stdout
         .lines()
+        // The indented lines belong to the value of `TF_ENCRYPTION`.
+        .filter(|line| !line.starts_with(' '))
         .filter_map(|line| line.split_once('='))
         .collect();
     let names: Vec<_> = names.into_iter().map(|(name, _)| name).collect();
@@ -269,6 +271,7 @@ fn only_chosen_outputs_are_exported_and_keyhost_inputs_are_removed() {
         "KEYHOST_RUN_INPUTS",
         "KEYHOST_RUN_LEASES",
         "T",
+        "TF_ENCRYPTION",
         "TG_NO_DEPENDENCY_FETCH_OUTPUT_FROM_STATE",
     ];
     assert!(names.iter().all(|name| allowed.contains(name)), "{names:?}");
@@ -277,12 +280,13 @@ fn only_chosen_outputs_are_exported_and_keyhost_inputs_are_removed() {
     command.envs([
         ("TF_VAR_key", "a"),
         ("TF_VAR_region", "b"),
-        ("TF_ENCRYPTION", "remote_state_data_sources {}"),
+        ("TF_ENCRYPTION", r#"method "unencrypted" "inherited" {}"#),
     ]);
     let output = run(&mut command, b"");
     let has = |output: &Run, name: &str| output.stdout.lines().any(|line| line.starts_with(name));
     assert!(has(&output, "TF_VAR_region=b"), "{}", output.stderr);
-    assert!(!has(&output, "TF_VAR_key") && !has(&output, "TF_ENCRYPTION"));
+    assert!(!has(&output, "TF_VAR_key"));
+    assert!(!output.stdout.contains("inherited"), "{}", output.stdout);
     let mut command = fixture.command(&[SESSION, ENV, "--keep-env", "--", "env"]);
     let output = run(command.env("TF_VAR_key", "a"), b"");
     assert!(has(&output, "TF_VAR_key=a") && has(&output, "KEYHOST_VAR_key="));
