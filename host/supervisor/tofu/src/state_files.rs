@@ -13,11 +13,12 @@ use keyhost_keys::error::{Error, Result, failure};
 use keyhost_keys::key_provider::KeyProviders;
 use keyhost_keys::permit::{PermittedKey, PreparedKey};
 use keyhost_keys::state::{Opened, Sealed, Source, StateEncryption};
+use keyhost_providers::metadata::StoredMetadata;
 use keyhost_secrets::file;
 use keyhost_secrets::message::{Explain, command, message};
 use keyhost_secrets::threads::side_by_side;
 use keyhost_states::envelope::{Contents, Kind, read_without_data};
-use keyhost_states::external_key_provider::metadata::unwrap;
+use keyhost_states::external_key_provider::metadata::{Wrapping, unwrap};
 use keyhost_states::external_key_provider::names;
 use keyhost_team::readers::Readers;
 use zeroize::Zeroizing;
@@ -173,7 +174,7 @@ impl<'a> FileKeys<'a> {
         };
         let key = key?;
         let before = Readers::of(source.metadata());
-        let after = Readers::of(key.metadata());
+        let after = Readers::of(&self.as_read(key.metadata().clone()));
 
         let key = self.admit(&encryption, kind, paths, old, Some(key))?;
         let mut sealed = encryption.seal_permitted(opened.plaintext, kind, source, key)?;
@@ -185,6 +186,18 @@ impl<'a> FileKeys<'a> {
             reader_changes: self.providers.reader_changes(&before, &after),
         };
         Ok((sealed, outcome))
+    }
+
+    /// A new key's metadata as it is read back from a file, so that it compares with the old one.
+    /// An `external` provider's program may be keyhost, whose own entries appear only then.
+    fn as_read(&self, metadata: StoredMetadata) -> StoredMetadata {
+        let mut external = self.providers.blocks().external_metadata_keys();
+        external.retain(|key| metadata.contains_key(key));
+
+        let stored = Wrapping::default()
+            .with_external(external)
+            .wrap(metadata, None);
+        unwrap(stored).0
     }
 
     /// Whether [`Self::rotate`] would give a file other settings, and not just another key.
@@ -240,7 +253,7 @@ impl<'a> FileKeys<'a> {
             command: &self.command,
             paths,
             kind,
-            new_metadata: &new_metadata,
+            new_metadata: &|| new_metadata().map(|metadata| self.as_read(metadata)),
             has_configured_key: &|| {
                 paths
                     .output
